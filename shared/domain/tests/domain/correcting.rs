@@ -238,7 +238,8 @@ fn nobody_goes_on_from_what_undoes_a_step() {
         .when_rejected("a-undo", "ann")
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
-    expect!["the plan has no step `a-undo`"].assert_eq(&retried(&mut world, &[], Some("a-undo"), &json!({})).unwrap_err());
+    expect!["the plan has no step `a-undo`"]
+        .assert_eq(&retried(&mut world, &[], Some("a-undo"), &json!({})).unwrap_err());
     assert_eq!(world.known().status(), Status::Failed);
 }
 
