@@ -100,6 +100,18 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="ControlPlaneExecutionsFail"}', value: 1 }]
 
+  - name: a worker is restarted, and later stays away
+    interval: 15s
+    input_series:
+      - { series: 'control_plane_calls_without_worker_total{service="executor"}', values: 0+5x4 20x20 21+1x24 }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 12m
+        exp_samples: [{ labels: '{alertname="ControlPlaneWorkerAway"}', value: 1 }]
+
   - name: nobody votes
     interval: 15s
     input_series:

@@ -64,6 +64,14 @@ groups:
           summary: "More than a tenth of the executions fail"
           action: "`controlplane execution list --status failed` says which, and why. A step that may have been done is tried again only with `execution retry --confirm`."
 
+      - alert: ControlPlaneWorkerAway
+        expr: sum(increase(control_plane_calls_without_worker_total[1m])) > 0
+        for: 3m
+        labels: { severity: page }
+        annotations:
+          summary: "Steps wait for a worker that is not there, and fail after 15 minutes"
+          action: "`controlplane doctor` names the skills that nobody serves. Start their workers, and the steps go on by themselves."
+
       - alert: ControlPlaneApprovalsExpire
         expr: sum(increase(control_plane_executions_failed_total{code="APPROVAL_EXPIRED"}[1h])) > 0
         labels: { severity: ticket }

@@ -54,6 +54,7 @@ pub struct Driving {
     calls: Times<OfCall>,
     failures: Counts<OfCode>,
     takeovers: Counter,
+    unserved: Counter,
 }
 
 impl Default for Driving {
@@ -65,6 +66,7 @@ impl Default for Driving {
         Self {
             failures,
             takeovers: Counter::default(),
+            unserved: Counter::default(),
             drivers: Gauge::default(),
             in_flight: Gauge::default(),
             calls: Times::new_with_constructor(
@@ -102,6 +104,11 @@ impl Driving {
             "Attempts that were taken over from a process that died or stood still",
             &self.takeovers,
         );
+        described.plain(
+            "calls_without_worker",
+            "Calls that no worker was there to take; their steps wait and call again",
+            &self.unserved,
+        );
     }
 
     pub(super) fn stored(&self, event: &Event) {
@@ -109,6 +116,11 @@ impl Driving {
             && started.takeover
         {
             self.takeovers.inc();
+        }
+        if let Event::StepFailed(failed) = event
+            && failed.unsent
+        {
+            self.unserved.inc();
         }
         if let Event::ExecutionFailed(failed) = event {
             let code = failed.error_code.as_str();
