@@ -2,6 +2,7 @@
 //! nothing else.
 
 use contracts::{
+    event::Event,
     notice::{Destination, DestinationState},
     record::Recorded,
     subject::AggregateId,
@@ -112,7 +113,11 @@ impl Outbox {
         title: &str,
     ) -> Result<(), Trouble> {
         let name = &letter.destination;
-        if host.now().since_ms(event.time()) > GIVEN_UP_AFTER_MS {
+        let now = host.now();
+        // A reminder or an escalation may come due days after its event.
+        let still_waits =
+            matches!(&event.event, Event::StepBlocked(blocked) if now < blocked.expires_at);
+        if now.since_ms(event.time()) > GIVEN_UP_AFTER_MS && !still_waits {
             tracing::error!(destination = %name, title, "a notice is given up");
             self.count(host, name, Fate::GivenUp);
             return Ok(());

@@ -222,6 +222,12 @@ fn waits(
                 count(missing, "vote")
             )
         }
+        Happening::ApprovalEscalated => {
+            format!(
+                "Escalated: {what} still waits for {}",
+                count(missing, "vote")
+            )
+        }
         Happening::ApprovalWaits | Happening::ExecutionFailed | Happening::IncidentRaised => {
             format!("{what} waits for {}", count(missing, "vote"))
         }

@@ -106,6 +106,13 @@ impl Outbox {
                         arm_first(host, event, happening, destination, wait).await?;
                     }
                 }
+                if let Some(at) = blocked.approval.escalates_at(blocked.blocked_at) {
+                    let happening = Happening::ApprovalEscalated;
+                    let wait = Duration::from_millis(at.since_ms(now));
+                    for destination in notices.told(happening, event.time()) {
+                        arm_first(host, event, happening, destination, wait).await?;
+                    }
+                }
             }
             Event::ExecutionFailed(failed) if failed.error_code != FailureCode::Cancelled => {
                 tell(host, event, Happening::ExecutionFailed, notices).await?;

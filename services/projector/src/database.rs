@@ -258,6 +258,11 @@ fn migrations() -> Migrator {
             "schedules",
             include_str!("../migrations/0013_schedules.sql"),
         ),
+        migration(
+            14,
+            "deputies",
+            include_str!("../migrations/0014_deputies.sql"),
+        ),
     ])
 }
 

@@ -2,12 +2,15 @@
 //! that was decided on them. Explaining, replaying, and trying a new policy on old history need
 //! nothing else.
 
+mod approval;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub use self::approval::{ApprovalRule, Deputy, DeputyPeriod, Eligible};
 use crate::{
     canonical::{self, Digest},
     ids::{ActionName, Pin, PrincipalId, StepId},
@@ -232,42 +235,6 @@ pub struct StepVerdict {
     /// Provisional: the step is judged again before it starts, because its inputs come from outputs, or
     /// because policies on it read the time or a limit.
     pub dynamic: bool,
-}
-
-/// What it takes for a blocked step to go on.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct ApprovalRule {
-    /// How many different people, at least 1. The requester is never one of them.
-    pub quorum: u32,
-    /// Any of these makes a voter eligible; never empty.
-    pub eligible: BTreeSet<Eligible>,
-    pub expires_after_ms: u64,
-    /// Whether a vote must name the plan's hash.
-    pub plan_hash_required: bool,
-}
-
-/// Who may vote.
-#[derive(
-    Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "snake_case")]
-pub enum Eligible {
-    /// Everyone who holds this grant.
-    Grant(String),
-    Principal(PrincipalId),
-}
-
-impl ApprovalRule {
-    /// True if `voter` may vote on a request by `requester`.
-    pub fn admits(&self, voter: &Actor, requester: &Actor) -> bool {
-        voter.kind != ActorType::Agent
-            && !voter.shares_a_person_with(requester)
-            && self.eligible.iter().any(|eligible| match eligible {
-                Eligible::Grant(grant) => voter.grants.contains(grant),
-                Eligible::Principal(id) => *id == voter.id,
-            })
-    }
 }
 
 /// The digest of the facts that an event was decided on. The event carries it.

@@ -23,6 +23,9 @@ pub enum Happening {
     /// A step still waits for votes, and soon it is too late.
     #[serde(rename = "approval.expires")]
     ApprovalExpires,
+    /// A step has waited so long that policy lets further people vote.
+    #[serde(rename = "approval.escalated")]
+    ApprovalEscalated,
     /// An execution failed, other than by a cancel.
     #[serde(rename = "execution.failed")]
     ExecutionFailed,
@@ -31,9 +34,10 @@ pub enum Happening {
 }
 
 impl Happening {
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::ApprovalWaits,
         Self::ApprovalExpires,
+        Self::ApprovalEscalated,
         Self::ExecutionFailed,
         Self::IncidentRaised,
     ];
@@ -42,6 +46,7 @@ impl Happening {
         match self {
             Self::ApprovalWaits => "approval.waits",
             Self::ApprovalExpires => "approval.expires",
+            Self::ApprovalEscalated => "approval.escalated",
             Self::ExecutionFailed => "execution.failed",
             Self::IncidentRaised => "incident.raised",
         }

@@ -514,7 +514,9 @@ pub fn open_approvals(known: &Known) -> BTreeMap<StepId, &Block> {
 /// A block as its voters see it.
 pub fn approval(block: &Block) -> OpenApproval {
     let opened = &block.opened;
+    let deputies: Vec<_> = opened.approval.periods(opened.blocked_at).collect();
     OpenApproval {
+        deputies: (!deputies.is_empty()).then_some(deputies),
         block_id: opened.block_id,
         plan_hash: opened.plan_hash,
         inputs_digest: opened.inputs_digest,

@@ -21,6 +21,7 @@ mod domain {
     mod compiling;
     mod conditions;
     mod correcting;
+    mod deputies;
     mod doubts;
     mod ending;
     mod evaluation;

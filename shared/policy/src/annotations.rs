@@ -3,7 +3,11 @@
 use std::collections::BTreeSet;
 
 use cedar_policy::Policy;
-use contracts::{facts::Eligible, ids::PrincipalId, plan::RiskTier};
+use contracts::{
+    facts::{Deputy, Eligible},
+    ids::PrincipalId,
+    plan::RiskTier,
+};
 use serde::Serialize;
 
 use crate::fault::Fault;
@@ -23,6 +27,12 @@ pub struct Annotations {
     /// `@approvers("grant:execution.approve, principal:alice")`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub approvers: Option<BTreeSet<Eligible>>,
+    /// `@deputies("principal:bob from 2026-08-01T00:00:00Z until 2026-08-15T00:00:00Z")`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deputies: Option<BTreeSet<Deputy>>,
+    /// `@escalate("grant:team.leads after 50%")`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub escalate: Option<BTreeSet<Deputy>>,
     /// `@expires("24h")`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_after_ms: Option<u64>,
@@ -69,11 +79,26 @@ impl Annotations {
                     Some(quorum) => said.quorum = Some(quorum),
                     None => malformed("quorum", "use a number from 1 to 20"),
                 },
-                "approvers" => match approvers(value) {
+                "approvers" => match list(value, eligible) {
                     Some(approvers) => said.approvers = Some(approvers),
                     None => malformed(
                         "approvers",
                         "use a list such as `grant:execution.approve, principal:alice`",
+                    ),
+                },
+                "deputies" => match list(value, deputy) {
+                    Some(deputies) => said.deputies = Some(deputies),
+                    None => malformed(
+                        "deputies",
+                        "use a list such as `principal:bob from 2026-08-01T00:00:00+02:00 until \
+                         2026-08-15T00:00:00+02:00`, the earlier time first",
+                    ),
+                },
+                "escalate" => match list(value, escalation) {
+                    Some(deputies) => said.escalate = Some(deputies),
+                    None => malformed(
+                        "escalate",
+                        "use a list such as `grant:team.leads after 50%`, with shares from 1% to 99%",
                     ),
                 },
                 "expires" => match expires(value) {
@@ -100,7 +125,18 @@ impl Annotations {
                 approvers: approvers.len(),
             });
         }
+        if said.all_deputies().next().is_some() && policy.annotation("approvers").is_none() {
+            faults.push(Fault::ApproversMissing {
+                at: at.to_owned(),
+                policy: id.to_owned(),
+            });
+        }
         (said, faults)
+    }
+
+    /// The deputies for a period, and the people to whom a step is escalated.
+    pub(crate) fn all_deputies(&self) -> impl Iterator<Item = &Deputy> {
+        self.deputies.iter().chain(&self.escalate).flatten()
     }
 }
 
@@ -136,15 +172,44 @@ fn quorum(text: &str) -> Option<u32> {
         .filter(|quorum| (1..=QUORUM_MAX).contains(quorum))
 }
 
-fn approvers(text: &str) -> Option<BTreeSet<Eligible>> {
-    text.split(',')
-        .map(str::trim)
-        .map(|item| match item.split_once(':') {
-            Some(("grant", grant)) if is_grant(grant) => Some(Eligible::Grant(grant.to_owned())),
-            Some(("principal", id)) => id.parse::<PrincipalId>().ok().map(Eligible::Principal),
-            _ => None,
-        })
-        .collect()
+fn list<T: Ord>(text: &str, item: fn(&str) -> Option<T>) -> Option<BTreeSet<T>> {
+    text.split(',').map(str::trim).map(item).collect()
+}
+
+fn eligible(text: &str) -> Option<Eligible> {
+    match text.split_once(':') {
+        Some(("grant", grant)) if is_grant(grant) => Some(Eligible::Grant(grant.to_owned())),
+        Some(("principal", id)) => id.parse::<PrincipalId>().ok().map(Eligible::Principal),
+        _ => None,
+    }
+}
+
+/// Times carry their offset. The rules of a named zone may change, and replay would then decide otherwise.
+fn deputy(text: &str) -> Option<Deputy> {
+    let words: Vec<_> = text.split_whitespace().collect();
+    let (who, from, until) = match *words.as_slice() {
+        [who, "from", from, "until", until] => (who, Some(from.parse().ok()?), until),
+        [who, "until", until] => (who, None, until),
+        _ => return None,
+    };
+    let until = Some(until.parse().ok()?);
+    (from < until).then_some(Deputy {
+        from,
+        until,
+        ..Deputy::always(eligible(who)?)
+    })
+}
+
+fn escalation(text: &str) -> Option<Deputy> {
+    let words: Vec<_> = text.split_whitespace().collect();
+    let [who, "after", share] = *words.as_slice() else {
+        return None;
+    };
+    let percent = u32::try_from(number(share.strip_suffix('%')?)?).ok()?;
+    (percent < 100).then_some(Deputy {
+        after_percent: Some(percent),
+        ..Deputy::always(eligible(who)?)
+    })
 }
 
 fn is_grant(text: &str) -> bool {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use contracts::{
-    facts::{Actor, ApprovalRule, Eligible},
+    facts::{Actor, ApprovalRule, Deputy, Eligible},
     plan::RiskTier,
 };
 
@@ -35,32 +35,41 @@ pub fn standard(tier: RiskTier) -> ApprovalRule {
         eligible: BTreeSet::from([Eligible::Grant(APPROVE_GRANT.to_owned())]),
         expires_after_ms: EXPIRES_AFTER_MS,
         plan_hash_required: tier >= RiskTier::High,
+        deputies: BTreeSet::new(),
     }
 }
 
-/// Combines the largest quorum, the approvers that every policy accepts, and the shortest time.
+/// Combines the largest quorum, the approvers that every policy accepts, and the shortest time. A deputy
+/// may vote only at times at which every policy that names approvers accepts them.
 pub(crate) fn strictest<'a>(
     deciding: impl Iterator<Item = &'a Annotations>,
     tier: RiskTier,
     requester: &Actor,
 ) -> Result<ApprovalRule, Impossible> {
     let mut rule = standard(tier);
-    let mut eligible: Option<BTreeSet<Eligible>> = None;
+    let mut voters: Option<BTreeSet<Deputy>> = None;
     let mut expires_after_ms: Option<u64> = None;
     for said in deciding {
         rule.quorum = rule.quorum.max(said.quorum.unwrap_or(1));
         if let Some(approvers) = &said.approvers {
-            eligible = Some(match eligible {
-                None => approvers.clone(),
-                Some(before) => before.intersection(approvers).cloned().collect(),
+            let approvers = approvers.iter().cloned().map(Deputy::always);
+            let own = approvers.chain(said.all_deputies().cloned()).collect();
+            voters = Some(match voters {
+                None => own,
+                Some(before) => common(&before, &own),
             });
         }
         if let Some(ms) = said.expires_after_ms {
             expires_after_ms = Some(expires_after_ms.map_or(ms, |before| before.min(ms)));
         }
     }
-    if let Some(eligible) = eligible {
-        rule.eligible = eligible;
+    if let Some(mut voters) = voters {
+        let always = voters
+            .iter()
+            .filter(|it| **it == Deputy::always(it.who.clone()));
+        rule.eligible = always.map(|it| it.who.clone()).collect();
+        voters.retain(|it| !rule.eligible.contains(&it.who));
+        rule.deputies = voters;
     }
     if let Some(ms) = expires_after_ms {
         rule.expires_after_ms = ms;
@@ -81,4 +90,20 @@ pub(crate) fn strictest<'a>(
         });
     }
     Ok(rule)
+}
+
+/// The voters whom both sets accept, each for the time in which both do.
+fn common(some: &BTreeSet<Deputy>, others: &BTreeSet<Deputy>) -> BTreeSet<Deputy> {
+    let pairs = some.iter().flat_map(|one| {
+        let same = others.iter().filter(|other| other.who == one.who);
+        same.map(|other| Deputy {
+            who: one.who.clone(),
+            from: one.from.max(other.from),
+            until: one.until.into_iter().chain(other.until).min(),
+            after_percent: one.after_percent.max(other.after_percent),
+        })
+    });
+    pairs
+        .filter(|it| it.until.is_none() || it.from < it.until)
+        .collect()
 }

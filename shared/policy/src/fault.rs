@@ -36,6 +36,8 @@ pub enum Fault {
         file: String,
     },
     /// Every annotation is known. An unknown one may be a typo that loosens the policy.
+    ///
+    /// Stored refusals hold this text and replay compares it, so newer annotations are not added to it.
     #[error(
         "{at}policy `{policy}`: `@{name}` is not known; use `@id`, `@reason`, `@risk`, `@quorum`, `@approvers`, `@expires` or `@description`"
     )]
@@ -62,6 +64,11 @@ pub enum Fault {
         quorum: u32,
         approvers: usize,
     },
+    /// Deputies stand in for somebody. Without named approvers they could vote at any time.
+    #[error(
+        "{at}policy `{policy}`: `@deputies` and `@escalate` add to the approvers of their policy; name those with `@approvers`"
+    )]
+    ApproversMissing { at: String, policy: String },
     /// Policies type-check against the schema, strictly.
     #[error("{at}{error}")]
     Validation { at: String, error: String },
@@ -145,6 +152,7 @@ impl Fault {
             Self::AnnotationUnknown { .. } => "ANNOTATION_UNKNOWN",
             Self::AnnotationMalformed { .. } => "ANNOTATION_MALFORMED",
             Self::QuorumUnreachable { .. } => "QUORUM_UNREACHABLE",
+            Self::ApproversMissing { .. } => "APPROVERS_MISSING",
             Self::Validation { .. } => "POLICY_INVALID",
             Self::Misleading { .. } => "POLICY_MISLEADING",
             Self::ThresholdName { .. } => "THRESHOLD_NAME",

@@ -73,10 +73,16 @@ pub enum Bug {
     RedoneUnderOldKey,
     /// A total is stored only if nobody has changed it since it was read (The log).
     UnguardedTotal,
+    /// Each item of a list has exactly one step (`schemas/plans.md`, Lists).
+    ItemDoubled,
+    /// The id of a scheduled execution follows from its schedule and its time (The loop, Schedules).
+    ScheduledTwice,
+    /// A deputy votes only within the period (States).
+    DeputyAnyTime,
 }
 
 impl Bug {
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 33] = [
         Self::AckBeforeRest,
         Self::LostTimer,
         Self::ForeignWakeUp,
@@ -107,6 +113,9 @@ impl Bug {
         Self::EarlySignalLost,
         Self::RedoneUnderOldKey,
         Self::UnguardedTotal,
+        Self::ItemDoubled,
+        Self::ScheduledTwice,
+        Self::DeputyAnyTime,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -141,6 +150,9 @@ impl Bug {
             Self::EarlySignalLost => "early-signal-lost",
             Self::RedoneUnderOldKey => "redone-under-old-key",
             Self::UnguardedTotal => "unguarded-total",
+            Self::ItemDoubled => "item-doubled",
+            Self::ScheduledTwice => "scheduled-twice",
+            Self::DeputyAnyTime => "deputy-any-time",
         }
     }
 }

@@ -13,6 +13,7 @@
 //!   event may follow
 //! * [`holds`]: holds at each position, and the steps that wait for them
 //! * [`limits`]: the steps that count in a limit over time
+//! * [`lists`]: the steps for the items of a list
 //! * [`schedules`]: the runs of each schedule
 //! * [`undoing`]: what a run takes back once it stops
 //! * [`rests`]: the timers that an execution needs while no process works on it
@@ -29,6 +30,7 @@ mod ends;
 mod execution;
 mod holds;
 mod limits;
+mod lists;
 mod planning;
 mod promise;
 mod promises;

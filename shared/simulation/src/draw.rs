@@ -126,6 +126,11 @@ pub fn script(seed: u64) -> Script {
     if limited.percent(12) {
         actions.extend(seldom::limited(executions + 2, &mut limited));
     }
+    let mut deputies = Chance::at(seed, [place("deputies")]);
+    if deputies.percent(6) {
+        let name = Name(u8::try_from(executions + 7).unwrap_or(u8::MAX));
+        actions.extend(seldom::deputies(name, &mut deputies));
+    }
     let mut bad = Chance::at(seed, [place("bad days")]);
     if bad.percent(15) {
         for _ in 0..bad.between(1, 2) {

@@ -44,4 +44,7 @@ pub const HUNTS: [Hunt; Bug::ALL.len()] = [
     hunt(Bug::EarlySignalLost, 1500),
     hunt(Bug::RedoneUnderOldKey, 2500),
     hunt(Bug::UnguardedTotal, 600),
+    hunt(Bug::ItemDoubled, 200),
+    hunt(Bug::ScheduledTwice, 3000),
+    hunt(Bug::DeputyAnyTime, 500),
 ];

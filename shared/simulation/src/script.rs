@@ -379,6 +379,8 @@ pub enum Bundle {
     Closed,
     /// Lets only a few notes a day run by themselves.
     Limited,
+    /// Lets Grace vote for a period, and Heidi once half of the time for votes has passed.
+    Deputies,
     /// A bundle that does not validate.
     Broken,
 }

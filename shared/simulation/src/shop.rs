@@ -202,6 +202,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
         );
         let text = match kind {
             Bundle::Strict => text.replace("@approvers(", "@quorum(\"2\")\n@approvers("),
+            Bundle::Deputies => text.replace("@approvers(\"grant:execution.approve\")", DEPUTIES),
             Bundle::Base | Bundle::Closed | Bundle::Limited | Bundle::Broken => text,
         };
         (name, text)
@@ -209,7 +210,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
     let mut policies: BTreeMap<String, String> = policies.collect();
     let mut limits = BTreeMap::new();
     match kind {
-        Bundle::Base | Bundle::Strict => {}
+        Bundle::Base | Bundle::Strict | Bundle::Deputies => {}
         Bundle::Closed => {
             policies.insert("closed.cedar".to_owned(), CLOSED.to_owned());
         }
@@ -251,6 +252,10 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
         ..shipped
     }
 }
+
+const DEPUTIES: &str = r#"@approvers("principal:absent")
+@deputies("principal:grace from 2026-03-02T08:00:08Z until 2026-03-02T08:00:14Z")
+@escalate("principal:heidi after 50%")"#;
 
 const CLOSED: &str = r#"
 @id("no-note-by-itself")

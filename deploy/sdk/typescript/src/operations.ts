@@ -144,6 +144,14 @@ export type Eligible = {
   principal: string;
 };
 
+/** The time in which a deputy may vote on one waiting step. */
+export interface DeputyPeriod {
+  from: string;
+  /** The first instant at which a vote is too late. */
+  until: string;
+  who: Eligible;
+}
+
 export interface Vote {
   approvedAt: string;
   by: string;
@@ -152,6 +160,8 @@ export interface Vote {
 /** What a voter has to know, and to name in the vote. */
 export interface OpenApproval {
   blockId: string;
+  /** Further voters, each for a part of the time. */
+  deputies?: DeputyPeriod[];
   eligible: Eligible[];
   expiresAt: string;
   inputsDigest: string;
@@ -1279,7 +1289,8 @@ export interface Destination {
 }
 
 /** A happening that people can be told of. */
-export type Happening = "incident.raised" | "approval.waits" | "approval.expires" | "execution.failed";
+export type Happening =
+  "incident.raised" | "approval.waits" | "approval.expires" | "approval.escalated" | "execution.failed";
 
 /** The destinations that are told of some happenings. */
 export interface NoticeRule {
@@ -1500,8 +1511,20 @@ export interface PolicyExplainInput {
   stepId?: string;
 }
 
+/** A voter who stands in for a period, or to whom a step is escalated. All bounds that are present apply. */
+export interface Deputy {
+  /** The share of the time for votes that must have passed, in percent. */
+  afterPercent?: number;
+  from?: string;
+  /** The first instant at which a vote is too late. */
+  until?: string;
+  who: Eligible;
+}
+
 /** What it takes for a blocked step to go on. */
 export interface ApprovalRule {
+  /** Further voters, each for a part of the time. */
+  deputies?: Deputy[];
   /** Any of these makes a voter eligible; never empty. */
   eligible: Eligible[];
   expiresAfterMs: number;

@@ -1,6 +1,7 @@
 //! An execution as a query returns it, and as people see it.
 
 use contracts::{
+    facts::Eligible,
     ids::{ExecutionId, StepId},
     operations::{
         execution::{ExecutionRecord, GetInput, GetOutput, OpenApproval, StepStatus, StepSummary},
@@ -253,14 +254,14 @@ pub fn open_approvals(steps: &[StepSummary]) -> impl Iterator<Item = (&StepId, &
 
 /// The terms of a vote: who may vote, how many votes it takes, and until when.
 pub fn terms(approval: &OpenApproval) -> String {
-    let eligible: Vec<_> = approval
-        .eligible
-        .iter()
-        .map(|eligible| match eligible {
-            contracts::facts::Eligible::Grant(grant) => format!("whoever holds `{grant}`"),
-            contracts::facts::Eligible::Principal(id) => id.to_string(),
-        })
-        .collect();
+    let name = |eligible: &Eligible| match eligible {
+        Eligible::Grant(grant) => format!("whoever holds `{grant}`"),
+        Eligible::Principal(id) => id.to_string(),
+    };
+    let deputies = approval.deputies.iter().flatten();
+    let deputies =
+        deputies.map(|it| format!("{} (from {} until {})", name(&it.who), it.from, it.until));
+    let eligible: Vec<_> = approval.eligible.iter().map(name).chain(deputies).collect();
     format!(
         "  {} of {} so far; may vote: {}, but not who asked; until {}",
         approval.votes.len(),

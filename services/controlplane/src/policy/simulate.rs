@@ -241,7 +241,8 @@ fn ruled(screen: Screen, verdict: &StepVerdict) -> String {
             Eligible::Grant(grant) => format!("whoever has `{}`", plain(grant)),
             Eligible::Principal(id) => plain(id.as_str()),
         });
-        let eligible: Vec<_> = eligible.collect();
+        let deputies = rule.deputies.iter().map(|it| plain(&it.to_string()));
+        let eligible: Vec<_> = eligible.chain(deputies).collect();
         let hours = rule.expires_after_ms / 3_600_000;
         let votes = count(u64::from(rule.quorum), "vote");
         format!("{votes} of {} within {hours} h", eligible.join(" or "))

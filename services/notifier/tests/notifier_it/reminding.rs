@@ -1,4 +1,4 @@
-//! Reminders before the expiry.
+//! Reminders before the expiry, and escalations.
 
 use std::fs;
 
@@ -17,15 +17,20 @@ const SOON: &str = r#"
 permit (principal, action == Action::"runAssisted", resource == SkillAction::"core.echo/echo");
 "#;
 
+/// Adds a policy to the shipped ones.
+fn activate(told: &Told, policy: &str) {
+    let bundle = told.folder.path().join("policy");
+    let path = bundle.to_str().unwrap();
+    told.world.type_in(&["policy", "default", "--write", path]);
+    fs::write(bundle.join("added.cedar"), policy).unwrap();
+    told.world.ask(&["policy", "activate", path]);
+}
+
 #[tokio::test]
 async fn people_are_reminded_of_what_still_waits_and_not_of_what_is_decided() {
     let mut desk = Receiver::new(Mood::Takes);
     let told = Told::up(&json!({ "desk": webhook(&desk) }), &[]).await;
-    let bundle = told.folder.path().join("policy");
-    let path = bundle.to_str().unwrap();
-    told.world.type_in(&["policy", "default", "--write", path]);
-    fs::write(bundle.join("soon.cedar"), SOON).unwrap();
-    told.world.ask(&["policy", "activate", path]);
+    activate(&told, SOON);
 
     let decided = told.asks();
     let waiting = told.asks();
@@ -42,4 +47,46 @@ async fn people_are_reminded_of_what_still_waits_and_not_of_what_is_decided() {
     assert_eq!(end["data"]["code"], "APPROVAL_EXPIRED");
     assert_eq!(end["data"]["executionId"], waiting.as_str());
     assert_eq!(desk.rest().len(), 0);
+}
+
+/// Nobody is in the team, so only the escalation lets anybody vote.
+fn escalating(percent: u32) -> String {
+    format!(
+        r#"@id("team") @approvers("grant:team") @escalate("grant:execution.approve after {percent}%") @expires("5m")
+permit (principal, action == Action::"runAssisted", resource == SkillAction::"core.echo/echo");"#
+    )
+}
+
+#[tokio::test]
+async fn an_escalated_step_is_told_listed_and_approved_and_no_other() {
+    let mut desk = Receiver::new(Mood::Takes);
+    let told = Told::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    told.set(&json!([{ "on": ["approval.waits", "approval.escalated"], "to": ["desk"] }]));
+    activate(&told, &escalating(99));
+    let early = told.asks();
+    assert_eq!(desk.next().await.verified()["type"], "approval.waits");
+    let refused = told
+        .world
+        .type_in(&["execution", "approve", &early, "--yes"]);
+    assert!(
+        refused.err.contains("may vote on this step from"),
+        "{}",
+        refused.err
+    );
+
+    activate(&told, &escalating(1));
+    let escalated = told.asks();
+    let notices = [desk.next().await.verified(), desk.next().await.verified()];
+    let notice = notices.iter().find(|it| it["type"] == "approval.escalated");
+    assert_eq!(notice.unwrap()["data"]["executionId"], escalated.as_str());
+    let listed = told.world.ask(&["approvals"]);
+    assert_eq!(listed["total"], 1, "{listed}");
+    assert_eq!(listed["items"][0]["executionId"], escalated.as_str());
+    told.world
+        .ask(&["execution", "approve", &escalated, "--yes"]);
+    assert_eq!(
+        told.world.type_in(&["execution", "watch", &escalated]).code,
+        0
+    );
+    assert_eq!(told.world.type_in(&["replay", "--all"]).code, 0);
 }

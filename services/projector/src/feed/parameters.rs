@@ -244,7 +244,7 @@ pub(super) fn concerns(voter: &Actor, recorded: &Recorded, standing: Option<&Sta
         return false;
     };
     if let Event::StepBlocked(blocked) = &recorded.event {
-        blocked.approval.admits(voter, requester)
+        blocked.approval.names(voter, requester, blocked.blocked_at)
     } else {
         !voter.shares_a_person_with(requester)
     }

@@ -13,7 +13,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::verifier::{PlanVerified, StepJudged},
-    facts::{ApprovalRule, Eligible, Facts},
+    facts::{ApprovalRule, Facts},
     ids::StepId,
     operations::policy::{DecidingPolicy, ExplainInput, ExplainOutput},
     position::{Position, Positions, StreamId},
@@ -269,21 +269,17 @@ fn deciding(policy: &PolicyExplanation) -> DecidingPolicy {
 
 /// Formats the annotations as they are written in Cedar.
 fn annotations(said: &Annotations) -> BTreeMap<String, String> {
-    let approvers = |approvers: &BTreeSet<Eligible>| {
-        let names: Vec<String> = approvers
-            .iter()
-            .map(|eligible| match eligible {
-                Eligible::Grant(grant) => format!("grant:{grant}"),
-                Eligible::Principal(id) => format!("principal:{id}"),
-            })
-            .collect();
-        names.join(", ")
-    };
+    fn list(items: &BTreeSet<impl ToString>) -> String {
+        let items: Vec<String> = items.iter().map(ToString::to_string).collect();
+        items.join(", ")
+    }
     [
         ("reason", said.reason.clone()),
         ("risk", said.risk.map(|tier| tier.as_str().to_owned())),
         ("quorum", said.quorum.map(|quorum| quorum.to_string())),
-        ("approvers", said.approvers.as_ref().map(approvers)),
+        ("approvers", said.approvers.as_ref().map(list)),
+        ("deputies", said.deputies.as_ref().map(list)),
+        ("escalate", said.escalate.as_ref().map(list)),
         (
             "expires",
             said.expires_after_ms.map(|ms| format!("{}s", ms / 1000)),

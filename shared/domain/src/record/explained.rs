@@ -486,10 +486,14 @@ fn votes(approval: &OpenApproval) -> String {
         (some, 0) => count(some.into(), "approval"),
         (some, _) => format!("{some} more approvals"),
     };
-    let eligible = approval.eligible.iter().map(|eligible| match eligible {
+    let name = |eligible: &Eligible| match eligible {
         Eligible::Grant(grant) => format!("someone who holds `{grant}`"),
         Eligible::Principal(id) => format!("`{id}`"),
-    });
+    };
+    let deputies = approval.deputies.iter().flatten();
+    let deputies =
+        deputies.map(|it| format!("{} (from {} until {})", name(&it.who), it.from, it.until));
+    let eligible = approval.eligible.iter().map(name).chain(deputies);
     let eligible = eligible.collect::<Vec<_>>().join(" or ");
     format!("{missing} by {eligible}")
 }

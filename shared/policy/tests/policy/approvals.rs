@@ -1,9 +1,10 @@
 //! The approval rule if several policies decide.
 
 use expect_test::expect;
+use policy::engine::Engine;
 use serde_json::json;
 
-use crate::verdicts::check_policies;
+use crate::{verdicts::check_policies, world::bundle};
 
 #[test]
 fn the_strictest_approval_rule_counts() {
@@ -55,5 +56,76 @@ permit (principal, action == Action::"runAssisted", resource);"#,
                 policy `a` permits it
                 2 approvals are needed, but only 1 of the named approvers may vote, the requester not counted
         "#]],
+    );
+}
+
+#[test]
+fn the_deputies_of_the_page_are_part_of_the_rule() {
+    let page = include_str!("../../README.md");
+    let (_, section) = page.split_once("### Deputies and escalation\n").unwrap();
+    let example = section.split("```").nth(1).unwrap();
+    let example = example
+        .replace("cedar\n", "")
+        .replace("acme.payments/refund", "notes/add");
+    check_policies(
+        &example,
+        &[("a", "notes/add", json!({}))],
+        expect![[r#"
+        assist low, requires approval
+          a: assist low [1 of grant:team.finance in 8 h] [or grant:team.audit from 2026-07-31T22:00:00.000Z until 2026-08-14T22:00:00.000Z] [or grant:team.leads after 50%] by finance-decides-on-refunds
+            policy `finance-decides-on-refunds` permits it
+    "#]],
+    );
+}
+
+#[test]
+fn a_deputy_votes_only_while_every_policy_accepts_them() {
+    check_policies(
+        r#"
+@id("a") @approvers("principal:alice, principal:bob")
+@deputies("principal:carol until 2026-08-10T00:00:00Z, principal:dan until 2026-08-01T00:00:00Z")
+@escalate("grant:leads after 25%, grant:only.here after 25%, principal:alice after 1%")
+permit (principal, action == Action::"runAssisted", resource);
+@id("b") @approvers("principal:alice")
+@deputies("principal:carol from 2026-08-01T00:00:00Z until 2026-08-15T00:00:00Z,
+           principal:dan from 2026-08-01T00:00:00Z until 2026-08-15T00:00:00Z")
+@escalate("grant:leads after 75%, principal:bob after 50%")
+permit (principal, action == Action::"runAssisted", resource);"#,
+        &[("a", "notes/add", json!({}))],
+        expect![[r#"
+            assist low, requires approval
+              a: assist low [1 of principal:alice in 24 h] [or grant:leads after 75%] [or principal:bob after 50%] [or principal:carol from 2026-08-01T00:00:00.000Z until 2026-08-10T00:00:00.000Z] by a, b
+                policy `a` permits it
+                policy `b` permits it
+        "#]],
+    );
+}
+
+#[test]
+fn deputies_without_clear_bounds_are_refused() {
+    let codes = |annotations: &str| {
+        let text = format!(
+            r#"@id("a") {annotations} permit (principal, action == Action::"runAssisted", resource);"#
+        );
+        let findings = Engine::load(&bundle(&text)).err().unwrap_or_default();
+        findings.into_iter().map(|it| it.code).collect::<Vec<_>>()
+    };
+    for malformed in [
+        r#"@deputies("principal:bob")"#,
+        r#"@deputies("principal:bob until 2026-08-01")"#,
+        r#"@deputies("principal:bob from 2026-08-01T00:00:00Z")"#,
+        r#"@deputies("principal:bob from 2026-08-01T00:00:00Z until 2026-08-01T00:00:00Z")"#,
+        r#"@escalate("")"#,
+        r#"@escalate("bob after 50%")"#,
+        r#"@escalate("principal:bob after 50")"#,
+        r#"@escalate("principal:bob after 0%")"#,
+        r#"@escalate("principal:bob after 100%")"#,
+    ] {
+        let annotations = format!(r#"@approvers("principal:alice") {malformed}"#);
+        assert_eq!(codes(&annotations), ["ANNOTATION_MALFORMED"], "{malformed}");
+    }
+    assert_eq!(
+        codes(r#"@escalate("principal:bob after 50%")"#),
+        ["APPROVERS_MISSING"]
     );
 }

@@ -35,6 +35,9 @@ pub fn line(step: &StepVerdict) -> String {
         };
         let (quorum, eligible) = (rule.quorum, eligible.join("|"));
         write!(line, " [{quorum} of {eligible} in {hours} h{hash}]").unwrap();
+        for deputy in &rule.deputies {
+            write!(line, " [or {deputy}]").unwrap();
+        }
     }
     if step.dynamic {
         line += " (dynamic)";

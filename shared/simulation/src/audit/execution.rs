@@ -38,6 +38,8 @@ pub(super) struct Execution {
     pub stage: Stage,
     /// The number of drafts that were asked for.
     pub drafts: u32,
+    /// The last draft, or null if there is none.
+    pub draft: Value,
     pub plan: Option<Plan>,
     pub verdict: Option<PlanVerdict>,
     /// The number of verdicts that the plan has had.
@@ -136,6 +138,7 @@ impl Execution {
                 asked: books.asked_at(),
             },
             drafts: 0,
+            draft: event.draft.clone().unwrap_or_default(),
             plan: None,
             verdict: None,
             verdicts: 0,
@@ -161,7 +164,7 @@ impl Execution {
         self.is_free(recorded, books)?;
         match &recorded.event {
             Event::DraftRequested(event) => self.draft_requested(event),
-            Event::PlanDrafted(_) => self.drafted(recorded, books),
+            Event::PlanDrafted(event) => self.drafted(recorded, event, books),
             Event::PlanCompiled(event) => self.compiled(event, books),
             Event::PlanRejected(event) => self.plan_rejected(recorded, event, books),
             Event::PlanVerified(event) => self.verified(event, books),

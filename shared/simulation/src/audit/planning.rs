@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     events::{
-        intake::{ExecutionStartRequested, PlanVerificationRequested},
+        intake::{ExecutionStartRequested, PlanDrafted, PlanVerificationRequested},
         planner::{DraftRequested, PlanCompiled, PlanRejected, RejectionCause},
         verifier::PlanVerified,
     },
@@ -17,6 +17,7 @@ use contracts::{
 use super::{
     books::Books,
     execution::{End, Execution, Plan, PlanVerdict, Stage},
+    lists,
     rule::{Check, Rule, broken, ensure},
     step::Step,
 };
@@ -42,10 +43,16 @@ impl Execution {
         Ok(())
     }
 
-    pub(super) fn drafted(&mut self, recorded: &Recorded, books: &Books) -> Check {
+    pub(super) fn drafted(
+        &mut self,
+        recorded: &Recorded,
+        event: &PlanDrafted,
+        books: &Books,
+    ) -> Check {
         let Stage::AwaitingDraft { .. } = self.stage else {
             return self.misplaced(recorded);
         };
+        self.draft = event.draft.clone();
         self.stage = Stage::Drafted {
             asked: books.asked_at(),
         };
@@ -74,6 +81,7 @@ impl Execution {
                 event.step_count, event.pins
             )
         })?;
+        lists::check(&self.draft, &event.plan.steps)?;
         let workspace = self.aggregate.workspace();
         for step in &event.plan.steps {
             let enabled = books

@@ -253,6 +253,9 @@ pub enum Rule {
     /// The time limit starts when the faults have stopped.
     #[error("once the faults have stopped everything comes to rest in time")]
     Stuck,
+    /// `schemas/plans.md`, "Lists": each item has a step of its own.
+    #[error("no item of a list is doubled or left out")]
+    ItemOnce,
     /// `schemas/schedules.md`: each time of a schedule has one execution, whatever dies on the way.
     #[error("a schedule runs once at each of its times, and never else")]
     ScheduledOnce,

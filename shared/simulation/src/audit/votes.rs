@@ -95,9 +95,11 @@ impl Execution {
                 vote.by.id
             )
         })?;
-        ensure(self.may_vote(vote.by, block), Rule::VoteCannotCount, || {
-            format!("`{}` may not vote on step `{}`", vote.by.id, vote.step)
-        })?;
+        ensure(
+            self.may_vote(vote.by, block, at),
+            Rule::VoteCannotCount,
+            || format!("`{}` may not vote on step `{}`", vote.by.id, vote.step),
+        )?;
         let same = vote.plan_hash.is_none_or(|hash| hash == block.plan_hash)
             && vote
                 .inputs_digest
@@ -108,10 +110,19 @@ impl Execution {
         Ok(block)
     }
 
-    /// Returns whether a voter is a person with one of the grants or names, and did not request the
-    /// execution.
-    fn may_vote(&self, voter: &Actor, block: &Block) -> bool {
-        let named = block.rule.eligible.iter().any(|eligible| match eligible {
+    /// Returns whether a voter is a person with one of the grants or names at this time, and did not
+    /// request the execution.
+    fn may_vote(&self, voter: &Actor, block: &Block, at: Timestamp) -> bool {
+        let (whole, left) = (block.rule.expires_after_ms, block.expires_at.since_ms(at));
+        let deputies = block.rule.deputies.iter().filter(|it| {
+            it.from.is_none_or(|from| from <= at)
+                && it.until.is_none_or(|until| at < until)
+                && it
+                    .after_percent
+                    .is_none_or(|share| left * 100 <= whole * u64::from(100 - share))
+        });
+        let mut voters = deputies.map(|it| &it.who).chain(&block.rule.eligible);
+        let named = voters.any(|eligible| match eligible {
             Eligible::Grant(grant) => voter.grants.contains(grant),
             Eligible::Principal(id) => voter.id == *id,
         });

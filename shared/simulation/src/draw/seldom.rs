@@ -1,4 +1,4 @@
-//! Holds, limits, and requests in states that last for an instant only.
+//! Holds, limits, deputies, and requests in states that last for an instant only.
 
 use contracts::{
     event::{EventName, Service},
@@ -11,6 +11,7 @@ use crate::{
     script::{
         Action, Bundle, Control, Covered, Instance, Name, Person, Plan, Submit, Timed, Vote, When,
     },
+    shop::EXPIRES_MS,
 };
 
 /// The plan that an action asks for under this name.
@@ -154,4 +155,37 @@ pub fn hold(when: When, chance: &mut Chance) -> Vec<Timed> {
         },
     };
     vec![placed, lifted]
+}
+
+/// A step whose approver is absent, and votes of deputies before, in and after their time.
+pub fn deputies(of: Name, chance: &mut Chance) -> Vec<Timed> {
+    let activated = Timed {
+        when: When::At(chance.below(2000)),
+        action: Action::Activate {
+            bundle: Bundle::Deputies,
+            via: via(chance),
+        },
+    };
+    let asked = Timed {
+        when: When::At(chance.between(3000, 9000)),
+        action: Action::Submit(Submit {
+            name: of,
+            by: Person::Ada,
+            plan: Plan::Erase,
+            keyed: true,
+            by_hand: false,
+            mode: Mode::Autonomous,
+            deadline_ms: None,
+            via: via(chance),
+        }),
+    };
+    let votes = (0..3).map(|_| Timed {
+        when: When::After {
+            of,
+            event: EventName::StepBlocked,
+            ms: chance.below(EXPIRES_MS),
+        },
+        action: Action::Vote(vote(of, chance)),
+    });
+    [activated, asked].into_iter().chain(votes).collect()
 }

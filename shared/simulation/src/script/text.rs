@@ -117,6 +117,7 @@ words! {
         "strict" = Strict,
         "closed" = Closed,
         "limited" = Limited,
+        "deputies" = Deputies,
         "broken" = Broken,
     }
     Covered { "all" = All, "shop" = Shop, "publisher" = Publisher, "ada" = Ada }

@@ -157,6 +157,12 @@ class Eligible2(TypedDict):
 
 Eligible = Eligible1 | Eligible2
 
+DeputyPeriod = TypedDict("DeputyPeriod", {
+    "from": "str",
+    "until": "str",
+    "who": "Eligible",
+})
+
 
 class Vote(TypedDict):
     approvedAt: str
@@ -167,6 +173,8 @@ class OpenApproval(TypedDict):
     """What a voter has to know, and to name in the vote."""
 
     blockId: str
+    # Further voters, each for a part of the time.
+    deputies: NotRequired[list[DeputyPeriod]]
     eligible: list[Eligible]
     expiresAt: str
     inputsDigest: str
@@ -1260,7 +1268,7 @@ class Destination(TypedDict):
     state: DestinationState
 
 # A happening that people can be told of.
-Happening = Literal["incident.raised", "approval.waits", "approval.expires", "execution.failed"]
+Happening = Literal["incident.raised", "approval.waits", "approval.expires", "approval.escalated", "execution.failed"]
 
 
 class NoticeRule(TypedDict):
@@ -1468,10 +1476,19 @@ class PolicyExplainInput(TypedDict):
     # The whole plan where it is absent.
     stepId: NotRequired[str]
 
+Deputy = TypedDict("Deputy", {
+    "afterPercent": "NotRequired[int]",
+    "from": "NotRequired[str]",
+    "until": "NotRequired[str]",
+    "who": "Eligible",
+})
+
 
 class ApprovalRule(TypedDict):
     """What it takes for a blocked step to go on."""
 
+    # Further voters, each for a part of the time.
+    deputies: NotRequired[list[Deputy]]
     # Any of these makes a voter eligible; never empty.
     eligible: list[Eligible]
     expiresAfterMs: int

@@ -70,7 +70,7 @@ impl Reader {
         filter(&mut count, wanted);
         let total: i64 = count.build_query_scalar().fetch_one(&mut *snapshot).await?;
         let mut query = QueryBuilder::new("SELECT a.*, e.actor, e.via, e.text, (");
-        may_vote(&mut query, wanted.voter.as_ref());
+        may_vote(&mut query, wanted);
         query.push(
             ") AS may_vote FROM approvals a \
              LEFT JOIN executions e ON e.workspace = a.workspace AND e.id = a.execution",
@@ -111,37 +111,57 @@ fn filter(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
     }
     if !wanted.all {
         query.push(" AND ");
-        may_vote(query, wanted.voter.as_ref());
+        may_vote(query, wanted);
     }
 }
 
 /// Adds the rule of `ApprovalRule::admits` as SQL, and the rule that nobody votes twice.
-fn may_vote(query: &mut QueryBuilder<Sqlite>, voter: Option<&Actor>) {
+fn may_vote(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
     const NAMED: &str = "EXISTS (SELECT 1 FROM approval_names n WHERE n.workspace = a.workspace \
                          AND n.execution = a.execution AND n.step = a.step AND (";
-    let Some(voter) = voter else {
+    let Some(voter) = &wanted.voter else {
         query.push("1 = 0");
         return;
     };
-    query
-        .push(NAMED)
-        .push("(n.kind = 'principal' AND n.name = ");
-    query.push_bind(voter.id.as_str()).push(")");
-    if !voter.grants.is_empty() {
-        query.push(" OR (n.kind = 'grant' AND n.name IN (");
-        let mut grants = query.separated(", ");
-        for grant in &voter.grants {
-            grants.push_bind(grant);
-        }
-        query.push("))");
-    }
-    query.push(")) AND NOT ").push(NAMED);
+    query.push("(").push(NAMED);
+    is_voter(
+        query,
+        voter,
+        "n.kind = 'principal' AND n.name",
+        "n.kind = 'grant' AND n.name",
+    );
+    // Instants are written with a fixed width, so they compare as texts.
+    let now = wanted.now.to_string();
+    query.push(")) OR EXISTS (SELECT 1 FROM json_each(a.deputies) d WHERE d.value ->> 'from' <= ");
+    query.push_bind(&now).push(" AND d.value ->> 'until' > ");
+    query.push_bind(&now).push(" AND (");
+    is_voter(
+        query,
+        voter,
+        "d.value ->> '$.who.principal'",
+        "d.value ->> '$.who.grant'",
+    );
+    query.push("))) AND NOT ").push(NAMED);
     query.push("n.kind IN ('requester', 'voted') AND n.name IN (");
     let mut names = query.separated(", ");
     for name in [Some(&voter.id), voter.via.as_ref()].into_iter().flatten() {
         names.push_bind(name.as_str());
     }
     query.push(")))");
+}
+
+/// Adds the condition that `principal` is the voter's id, or that `grant` is one of the voter's grants.
+fn is_voter(query: &mut QueryBuilder<Sqlite>, voter: &Actor, principal: &str, grant: &str) {
+    query
+        .push(principal)
+        .push(" = ")
+        .push_bind(voter.id.as_str());
+    query.push(" OR ").push(grant).push(" IN (");
+    let mut grants = query.separated(", ");
+    for grant in &voter.grants {
+        grants.push_bind(grant);
+    }
+    query.push(")");
 }
 
 async fn alike(
@@ -180,6 +200,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
     let asked: Option<String> = row.try_get("asked")?;
     let asked: Option<VoteSubject> = asked.as_deref().map(serde_json::from_str).transpose()?;
     let (votes, eligible): (String, String) = (row.try_get("votes")?, row.try_get("eligible")?);
+    let deputies: Option<&str> = row.try_get("deputies")?;
     let quorum = unsigned(row.try_get("quorum")?);
     Ok(ApprovalSummary {
         execution_id: word(row.try_get("execution")?)?,
@@ -192,6 +213,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
             inputs_digest: word(row.try_get("inputs_digest")?)?,
             quorum: u32::try_from(quorum).unwrap_or(u32::MAX),
             eligible: serde_json::from_str(&eligible)?,
+            deputies: deputies.map(serde_json::from_str).transpose()?,
             plan_hash_required: row.try_get("plan_hash_required")?,
             votes: serde_json::from_str(&votes)?,
             expires_at: Timestamp::from_millis(row.try_get("expires_at")?),

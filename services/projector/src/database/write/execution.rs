@@ -176,7 +176,7 @@ impl Write<'_> {
         sqlx::query(
             "INSERT INTO approvals (workspace, execution, step, block, risk_tier, plan_hash, \
              inputs_digest, plan_hash_required, quorum, votes, eligible, reason, opened_at, \
-             expires_at, asked) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+             expires_at, deputies, asked) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
         )
         .bind(row.workspace.as_str())
         .bind(id)
@@ -192,6 +192,13 @@ impl Write<'_> {
         .bind(&shown.reason)
         .bind(approval.opened_at.as_millis())
         .bind(shown.expires_at.as_millis())
+        .bind(
+            shown
+                .deputies
+                .as_ref()
+                .map(serde_json::to_string)
+                .transpose()?,
+        )
         .bind(
             approval
                 .asked

@@ -268,6 +268,12 @@ fn change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
 fn is_as_strict(now: &ApprovalRule, was: &ApprovalRule) -> bool {
     now.quorum >= was.quorum
         && now.eligible.is_subset(&was.eligible)
+        && now.deputies.iter().all(|deputy| {
+            // A share of a shorter time has passed sooner.
+            let is_sooner =
+                deputy.after_percent.is_some() && now.expires_after_ms < was.expires_after_ms;
+            was.eligible.contains(&deputy.who) || (was.deputies.contains(deputy) && !is_sooner)
+        })
         && now.expires_after_ms <= was.expires_after_ms
         && now.plan_hash_required >= was.plan_hash_required
 }

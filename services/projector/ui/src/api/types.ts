@@ -47,8 +47,15 @@ export interface Vote {
   approvedAt: string;
 }
 
+export interface DeputyPeriod {
+  who: Eligible;
+  from: string;
+  until: string;
+}
+
 export interface OpenApproval {
   blockId: string;
+  deputies?: DeputyPeriod[] | null;
   eligible: Eligible[];
   expiresAt: string;
   inputsDigest: string;

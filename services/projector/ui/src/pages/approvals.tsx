@@ -7,13 +7,15 @@ import { age } from '../model/time';
 import { type Choice, type Outcome, vote } from '../model/votes';
 import { actionName, voters } from '../model/words';
 import { Ballot, Inputs } from '../parts/ballot';
+import { Deputies, useShift } from '../parts/deputies';
 import { Dialog } from '../parts/dialog';
 import { Empty, Trouble, useLoad, useThrottled, Waiting } from '../parts/load';
 import { Line, Reasons, Said } from '../parts/said';
-import { countWaiting } from '../parts/shell';
+import { countWaiting, waitingForMe } from '../parts/shell';
 import { Risk, Signal } from '../parts/signal';
 import { Age, useNow, When } from '../parts/time';
 import { useLocation, withQuery } from '../router';
+import { useStore } from '../store';
 
 const PAGE = 100;
 const PAGE_MAX = 500;
@@ -76,6 +78,12 @@ export function Approvals() {
     reload();
     countWaiting();
   }, 700);
+  // Steps come to a deputy and leave again without an event.
+  const shift = useShift((value?.items ?? []).flatMap(({ approval }) => approval.deputies ?? []));
+  const waiting = useStore(waitingForMe);
+  useEffect(() => {
+    if (value) refresh();
+  }, [shift, waiting]);
   useFeed({
     take: (events) => {
       const deciding = events.filter(({ type }) => DECIDING.test(type));
@@ -307,7 +315,9 @@ function Request({ item, fate, setFate, isSelected, toggle, again }: RequestProp
         ) : mayVote ? (
           <Ballot item={item} setFate={setFate} again={again} />
         ) : (
-          <p class="quiet">Waits for {voters(approval.eligible, approval.quorum)}.</p>
+          <p class="quiet">
+            Waits for {voters(approval.eligible, approval.quorum)}.<Deputies of={approval} />
+          </p>
         )}
         {!fate && <Left until={Date.parse(approval.expiresAt)} from={Date.parse(item.openedAt)} />}
       </footer>

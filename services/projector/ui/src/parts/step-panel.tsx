@@ -9,6 +9,7 @@ import { actionName, RESOLUTIONS, stepStanding, voters } from '../model/words';
 import { Ballot } from './ballot';
 import { Cedar } from './cedar';
 import { Correct } from './correct';
+import { Deputies, useShift } from './deputies';
 import { useLoad } from './load';
 import { maySay, Resolve } from './resolve';
 import { Reasons, Said } from './said';
@@ -32,6 +33,7 @@ interface Props {
 /** Everything about one step at the moment that is shown. */
 export function StepPanel({ id, step, undoing, isPast, policyVersion, record, again }: Props) {
   const summary = isPast ? undefined : record?.steps?.find((one) => one.id === step.id);
+  const shift = useShift(summary?.approval?.deputies ?? []);
   const standing = stepStanding(step);
   const tries = step.spans.filter((span) => span.kind === 'run');
   return (
@@ -55,10 +57,17 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
                 until <When at={step.block.expiresAt} />
               </>
             )}
-            .
+            .{summary?.approval && <Deputies of={summary.approval} />}
           </p>
           {!isPast && (
-            <VoteHere id={id} step={step.id} block={step.block} inputs={step.inputs} again={again} />
+            <VoteHere
+              id={id}
+              step={step.id}
+              block={step.block}
+              shift={shift}
+              inputs={step.inputs}
+              again={again}
+            />
           )}
         </div>
       )}
@@ -195,17 +204,19 @@ function VoteHere({
   id,
   step,
   block,
+  shift,
   inputs,
   again,
 }: {
   id: string;
   step: string;
   block: Block;
+  shift: string;
   inputs: Json | undefined;
   again: () => void;
 }) {
   const [fate, setFate] = useState<Outcome>();
-  const { value } = useLoad(block.id, (signal) =>
+  const { value } = useLoad(`${block.id} ${shift}`, (signal) =>
     get<Page<ApprovalSummary>>('/v1/approvals', { executionId: id }, signal),
   );
   const item = value?.items.find((one) => one.stepId === step && one.approval.blockId === block.id);

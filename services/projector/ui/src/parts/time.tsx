@@ -17,7 +17,7 @@ export function useNow(): number {
 }
 
 /** Draws again only when the text changes. Thousands of these are on a page. */
-function useTold(tell: () => string): string {
+export function useTold(tell: () => string): string {
   const [, draw] = useState('');
   const text = tell();
   useEffect(() => ticks.subscribe(() => draw(tell())), [tell]);

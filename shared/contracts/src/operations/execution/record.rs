@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     canonical::Digest,
     events::intake::Resolution,
-    facts::{Actor, Eligible},
+    facts::{Actor, DeputyPeriod, Eligible},
     hold::HeldSteps,
     ids::{
         ActionName, BlockId, ExecutionId, IntentId, Pin, PlanId, PrincipalId, RunId, ScheduleId,
@@ -221,6 +221,9 @@ message! {
         votes: Vec<Vote>,
         expires_at: Timestamp,
         reason: String,
+    }, optional {
+        /// Further voters, each for a part of the time.
+        deputies: Vec<DeputyPeriod>,
     }
 
     output Vote {

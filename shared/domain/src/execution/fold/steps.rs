@@ -177,7 +177,12 @@ pub(super) fn approved(known: &mut Known, recorded: &Recorded, event: &Execution
         .is_none_or(|digest| digest == block.opened.inputs_digest);
     let counts = !block.is_passed()
         && in_time(block, recorded)
-        && rule.admits(&event.by, &requester)
+        && rule.admits(
+            &event.by,
+            &requester,
+            block.opened.blocked_at,
+            recorded.time(),
+        )
         && names_plan
         && names_inputs;
     if counts {
@@ -196,7 +201,12 @@ pub(super) fn rejected(known: &mut Known, recorded: &Recorded, event: &Execution
         block.opened.block_id == event.block_id
             && !block.is_passed()
             && in_time(block, recorded)
-            && block.opened.approval.admits(&event.by, &requester)
+            && block.opened.approval.admits(
+                &event.by,
+                &requester,
+                block.opened.blocked_at,
+                recorded.time(),
+            )
     });
     if counts && step.undoes.is_some() {
         let (by, why) = (&event.by.id, &event.reason);

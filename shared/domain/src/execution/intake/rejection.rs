@@ -47,6 +47,10 @@ pub enum Rejection {
     RequesterCannotVote,
     #[error("`{0}` may not vote on this step")]
     NotEligible(PrincipalId),
+    #[error("`{0}` may vote on this step from {1} on")]
+    NotEligibleYet(PrincipalId, Timestamp),
+    #[error("the period in which `{0}` could vote on this step is over")]
+    NoLongerEligible(PrincipalId),
     #[error("this step is high risk: send the `planHash` that you looked at")]
     PlanHashRequired,
     #[error("the plan is not the one that you looked at")]
@@ -140,7 +144,9 @@ impl Rejection {
             Self::NoOpenBlock(_) | Self::BlockSuperseded(_) => "NO_OPEN_BLOCK",
             Self::ApprovalExpired(_) => "APPROVAL_EXPIRED",
             Self::RequesterCannotVote => "REQUESTER_CANNOT_APPROVE",
-            Self::NotEligible(_) => "NOT_ELIGIBLE",
+            Self::NotEligible(_) | Self::NotEligibleYet(..) | Self::NoLongerEligible(_) => {
+                "NOT_ELIGIBLE"
+            }
             Self::PlanHashRequired => "PLAN_HASH_REQUIRED",
             Self::PlanHashMismatch => "PLAN_HASH_MISMATCH",
             Self::InputsDigestMismatch => "INPUTS_DIGEST_MISMATCH",

@@ -93,7 +93,12 @@ fn step<'a>(known: &'a Known, id: &StepId) -> Option<&'a Step> {
 fn may_vote(known: &Known, ballot: &Ballot) -> bool {
     step(known, &ballot.step)
         .and_then(|step| step.block.as_ref())
-        .is_some_and(|block| block.opened.approval.admits(&ballot.by, known.requester()))
+        .is_some_and(|block| {
+            block
+                .opened
+                .approval
+                .names(&ballot.by, known.requester(), block.opened.blocked_at)
+        })
 }
 
 fn open_block<'a>(known: &'a Known, id: &StepId) -> Option<(&'a Run, &'a Block)> {
@@ -129,12 +134,26 @@ pub(super) fn votable<'a>(
     if ballot.by.shares_a_person_with(known.requester()) {
         return Err(Rejection::RequesterCannotVote);
     }
-    if !block.opened.approval.admits(&ballot.by, known.requester()) {
+    let (rule, opened) = (&block.opened.approval, block.opened.blocked_at);
+    if !rule.names(&ballot.by, known.requester(), opened) {
         return Err(Rejection::NotEligible(ballot.by.id.clone()));
     }
     // The recorded time is never before the event it follows.
-    if known.head.time.max(now) >= block.opened.expires_at {
+    let at = known.head.time.max(now);
+    if at >= block.opened.expires_at {
         return Err(Rejection::ApprovalExpired(block.opened.expires_at));
+    }
+    if !rule.admits(&ballot.by, known.requester(), opened, at) {
+        let own = rule
+            .periods(opened)
+            .filter(|it| it.who.includes(&ballot.by));
+        let voter = ballot.by.id.clone();
+        return Err(
+            match own.map(|it| it.from).filter(|from| *from > at).min() {
+                Some(from) => Rejection::NotEligibleYet(voter, from),
+                None => Rejection::NoLongerEligible(voter),
+            },
+        );
     }
     if ballot
         .plan_hash

@@ -144,6 +144,7 @@ fn approval(verdict: &StepVerdict) -> ApprovalRule {
         eligible: [Eligible::Grant("execution.approve".to_owned())].into(),
         expires_after_ms: 24 * 60 * 60 * 1000,
         plan_hash_required: verdict.tier >= RiskTier::High,
+        deputies: [].into(),
     })
 }
 

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
-    facts::{ApprovalRule, Eligible, FACTS_VERSION, Facts, PlanFlow, StepFacts, StepVerdict},
+    facts::{
+        ApprovalRule, Deputy, Eligible, FACTS_VERSION, Facts, PlanFlow, StepFacts, StepVerdict,
+    },
     ids::{PrincipalId, StepId},
     manifest::{DeclaredRisk, Effect},
     plan::{Plan, PlanStep, RiskTier, Verdict},
@@ -57,6 +59,7 @@ pub fn rule(quorum: u32) -> ApprovalRule {
         eligible: [Eligible::Grant("execution.approve".to_owned())].into(),
         expires_after_ms: u64::try_from(HOUR).unwrap(),
         plan_hash_required: false,
+        deputies: [].into(),
     }
 }
 
@@ -73,6 +76,12 @@ impl Ruling {
             plan_hash_required: true,
             ..rule(1)
         });
+        self
+    }
+
+    /// Adds a deputy to the approval rule.
+    pub fn or(mut self, deputy: Deputy) -> Self {
+        self.approval.as_mut().unwrap().deputies.insert(deputy);
         self
     }
 

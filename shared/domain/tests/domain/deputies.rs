@@ -1,0 +1,94 @@
+//! Votes of deputies, and of people to whom a step is escalated. A step waits for an hour.
+
+use contracts::{
+    event::Service,
+    facts::{Deputy, Eligible},
+    plan::Status,
+};
+
+use super::kit::{HOUR, Input, MINUTE, World, assist, at, ballot, given, step};
+
+fn blocked(deputy: Deputy) -> World {
+    given(&[step("a")])
+        .says("a", assist().by("ann").or(deputy))
+        .driven()
+        .then(["run 1 started", "a blocked"])
+}
+
+fn bob_stands_in() -> World {
+    blocked(Deputy {
+        from: Some(at(10 * MINUTE)),
+        until: Some(at(20 * MINUTE)),
+        ..Deputy::always(Eligible::Principal("bob".parse().unwrap()))
+    })
+}
+
+fn escalates_at_half_time() -> World {
+    blocked(Deputy {
+        after_percent: Some(50),
+        ..Deputy::always(Eligible::Grant("execution.approve".to_owned()))
+    })
+}
+
+#[test]
+fn a_deputy_has_no_vote_outside_the_period() {
+    for ms in [10 * MINUTE - 1, 20 * MINUTE] {
+        bob_stands_in()
+            .at(ms)
+            .when_approved("a", "bob")
+            .then_refused("NOT_ELIGIBLE")
+            .when_rejected("a", "bob")
+            .then_refused("NOT_ELIGIBLE");
+    }
+}
+
+#[test]
+fn a_vote_within_the_period_still_counts_after_it() {
+    for ms in [10 * MINUTE, 20 * MINUTE - 1] {
+        bob_stands_in()
+            .at(ms)
+            .when_approved("a", "bob")
+            .then(["a approved by bob"])
+            .at(30 * MINUTE)
+            .when_woken(1)
+            .then(["a started #1"]);
+    }
+}
+
+#[test]
+fn a_vote_that_was_recorded_after_the_period_does_not_count() {
+    let mut world = bob_stands_in().at(15 * MINUTE);
+    let events = world.decide(&Input::Approve(ballot("a", "bob"))).unwrap();
+    world = world.at(20 * MINUTE);
+    for event in events {
+        world.store(event, Service::Intake, None);
+    }
+    world.is(Status::Blocked);
+}
+
+#[test]
+fn an_escalation_adds_voters_at_its_share_of_the_time() {
+    for voter in ["ann", "bob"] {
+        escalates_at_half_time()
+            .at(30 * MINUTE - 1)
+            .when_approved("a", "bob")
+            .then_refused("NOT_ELIGIBLE")
+            .at(30 * MINUTE)
+            .when_rejected("a", voter)
+            .when_woken(1)
+            .then(["failed: APPROVAL_REJECTED"]);
+    }
+}
+
+#[test]
+fn an_escalation_gives_no_vote_to_the_requester_or_an_agent_and_no_more_time() {
+    escalates_at_half_time()
+        .at(45 * MINUTE)
+        .when_approved("a", "sam")
+        .then_refused("REQUESTER_CANNOT_APPROVE")
+        .when_approved("a", "bot")
+        .then_refused("NOT_ELIGIBLE")
+        .at(HOUR)
+        .when_approved("a", "bob")
+        .then_refused("APPROVAL_EXPIRED");
+}

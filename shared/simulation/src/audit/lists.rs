@@ -1,0 +1,36 @@
+//! The steps for the items of a list. Other rules see to it that each step has one effect.
+
+use contracts::plan::PlanStep;
+use serde_json::Value;
+
+use super::rule::{Check, Rule, ensure};
+
+/// Checks that each item of each list in the draft has exactly one step, in the order of the list. In these
+/// worlds every item is a text that appears in the inputs of its step.
+pub(super) fn check(draft: &Value, planned: &[PlanStep]) -> Check {
+    let steps = draft
+        .get("steps")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
+    let lists = steps
+        .filter_map(|step| Some((step.get("id")?.as_str()?, step.get("forEach")?.as_array()?)));
+    for (list, items) in lists {
+        let prefix = format!("{list}-");
+        let own = planned
+            .iter()
+            .filter(|step| step.undoes.is_none() && step.id.as_str().starts_with(&prefix));
+        for (index, item) in items.iter().filter_map(Value::as_str).enumerate() {
+            let takers = own
+                .clone()
+                .filter(|step| step.with.to_string().contains(item));
+            let takers: Vec<_> = takers.map(|step| step.id.as_str()).collect();
+            ensure(
+                takers == [format!("{prefix}{index}")],
+                Rule::ItemOnce,
+                || format!("item `{item}` of `{list}` has the steps {takers:?}"),
+            )?;
+        }
+    }
+    Ok(())
+}
