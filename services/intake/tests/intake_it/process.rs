@@ -245,8 +245,11 @@ async fn nothing_is_lost_when_the_broker_is_killed_under_load() {
             .collect();
         assert_eq!(received, [key.as_str()]);
     }
-    let answer = caller::get(world.address, "/readyz").await;
-    assert_eq!(answer.status, 200, "{answer:#?}");
+    // Commands are taken again before the consumers of schedules are back.
+    let ready = async { while caller::get(world.address, "/readyz").await.status != 200 {} };
+    tokio::time::timeout(testkit::process::PATIENCE, ready)
+        .await
+        .unwrap();
 }
 
 /// Sends bytes to the broker as this principal, and ignores the answers.
