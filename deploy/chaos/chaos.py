@@ -29,6 +29,7 @@ import history
 import network as networks
 import report as reports
 import skills
+import standing
 import verdict
 from chronicle import Chronicle
 from load import Load
@@ -167,9 +168,13 @@ class Run:
         threading.excepthook = self.crashed
         submitting = threading.Thread(target=self.load.run, args=[until], daemon=True)
         submitting.start()
+        self.standing = standing.Standing(self.fleet)
+        holding = threading.Thread(target=self.standing.run, args=[until], daemon=True)
+        holding.start()
         self.faults = faults.Storm(self.schedule, self.fleet, self.chronicle)
         self.faults.run(until)
         submitting.join()
+        holding.join()
         self.calm_at = time.time()
 
     def crashed(self, failure: threading.ExceptHookArgs) -> None:
@@ -189,6 +194,7 @@ class Run:
                 self.absent.append(str(reason))
         ready = "every service is ready" if not self.absent else f"{len(self.absent)} did not come back"
         self.chronicle.tell("calm", f"{ready}, {time.time() - self.calm_at:.1f} s after the last fault")
+        self.standing.end()
         deadline = self.calm_at + QUIET_S
         while time.time() < deadline:
             self.vote()
@@ -267,7 +273,7 @@ class Run:
         evidence.kinds = [name for name in self.kinds if name not in self.impossible]
         evidence.replay = self.fleet.controlplane("replay", "--all", check=False)
         evidence.read_models = {f"projector-{host}": self.listed(turn) for turn, host in enumerate(fleets.HOSTS)}
-        checks = verdict.judge(evidence)
+        checks = verdict.judge(evidence) | standing.judge(export, executions, evidence.clocks_are_right)
         return {
             "holds": not any(checks.values()),
             "seed": self.options.seed,

@@ -1,6 +1,7 @@
-"""A small disk for a broker's store, which can be filled and freed."""
+"""Small disks for a broker's store: one that can be filled and freed, and one that can lose power."""
 
 import errno
+import filecmp
 import os
 import subprocess
 import tempfile
@@ -50,6 +51,42 @@ class Disk:
     def close(self) -> None:
         command = ["umount", "--lazy", str(self.path)]
         subprocess.run(command, capture_output=True, check=False)
+
+
+class CachedDisk:
+    """An ext4 file system in an image. The image has only what the kernel has written out, as a real disk does."""
+
+    def __init__(self, path: Path, size_mib: int) -> None:
+        self.path = path
+        self.image = path.with_suffix(".img")
+        path.mkdir()
+        must("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", self.image, f"{size_mib}M")
+        must("mount", "-o", "loop", self.image, path)
+
+    def sync(self) -> None:
+        must("sync", "--file-system", self.path)
+
+    def lose_power(self) -> None:
+        """Drops everything that is only in the kernel's cache. No process may use the disk any more."""
+        copy = self.image.with_suffix(".cut")
+        # The kernel may write during a copy. A copy that still equals the image is the state of one instant.
+        while not (copy.exists() and filecmp.cmp(self.image, copy, shallow=False)):
+            must("cp", "--sparse=always", self.image, copy)
+        must("umount", self.path)
+        copy.replace(self.image)
+        must("mount", "-o", "loop", self.image, self.path)
+
+    def close(self) -> None:
+        subprocess.run(["umount", "--lazy", self.path], capture_output=True, check=False)
+
+
+def must(*command: str | Path) -> None:
+    try:
+        subprocess.run(command, capture_output=True, text=True, check=True)
+    except subprocess.CalledProcessError as error:
+        raise Impossible(f"`{command[0]}` failed: {error.stderr.strip()}") from error
+    except FileNotFoundError as error:
+        raise Impossible(f"`{command[0]}` is not installed") from error
 
 
 def why_not() -> str | None:

@@ -45,6 +45,7 @@ GRANTS = {
         for name in SUBMITTERS
     },
     "approver": ["execution.approve", "execution.read", "trace.read", "trace.payloads"],
+    "operator": ["intent.submit", "execution.start", "hold.set", "schedule.create", "schedule.disable"],
     "admin": ["execution.cancel", "execution.read", "trace.read", "policy.activate", "policy.read",
               "skill.install", "skill.read"],
 }  # fmt: skip
@@ -372,6 +373,17 @@ class Fleet:
             if time.monotonic() > deadline:
                 raise Impossible(f"waited {within} s for {what}; see {self.root / 'logs'}")
             time.sleep(0.1)
+
+    def uncompleted(self, executions: set[str], within: float) -> set[str]:
+        """Those of the executions that do not complete in time."""
+        deadline = time.monotonic() + within
+        words = ("--as", "admin", "--json", "execution", "list", "--all", "--status", "completed")
+        while True:
+            pages = [json.loads(line) for line in self.controlplane(*words).stdout.splitlines()]
+            left = executions - {item["executionId"] for page in pages for item in page["items"]}
+            if not left or time.monotonic() > deadline:
+                return left
+            time.sleep(1)
 
     def close(self) -> None:
         for process in self.processes.values():

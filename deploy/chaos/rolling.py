@@ -159,19 +159,6 @@ def is_ready(fleet: fleets.Fleet, process: fleets.Process) -> bool:
     return fleet.is_ready(process)
 
 
-def unended(fleet: fleets.Fleet, load: Load) -> set[str]:
-    """Executions that were accepted and do not complete in time."""
-    deadline = time.monotonic() + END_WITHIN_S
-    while True:
-        listed = fleet.controlplane("--as", "admin", "--json", "execution", "list", "--all", "--status", "completed")
-        pages = [json.loads(line) for line in listed.stdout.splitlines()]
-        done = {item["executionId"] for page in pages for item in page["items"]}
-        left = load.executions - done
-        if not left or time.monotonic() > deadline:
-            return left
-        time.sleep(1)
-
-
 def arguments() -> argparse.Namespace:
     first, _, rest = __doc__.partition("\n")
     parser = argparse.ArgumentParser(
@@ -224,7 +211,7 @@ def main() -> int:
         finally:
             load.over.set()
             running.join()
-        left = unended(fleet, load)
+        left = fleet.uncompleted(load.executions, END_WITHIN_S)
     except (networks.Impossible, Missing) as reason:
         print(f"cannot: {reason}", file=sys.stderr)
         return 2

@@ -7,19 +7,26 @@ from typing import Any
 from fleet import WORKERS, Fleet
 
 PUBLISHER = "chaos"
+# A short run asks for more, and so uses the limit up.
+COUPONS_MAX = 40
 
-# Added to the policies that come with the build. Votes on these actions must come soon.
+# Added to the policies that come with the build. Votes on some actions must come soon, and coupons are limited.
 POLICY = """
 @id("soon")
 @reason("it is of no use later")
 @expires("8s")
 permit (principal, action == Action::"runAssisted", resource)
 when { resource.labels.contains("soon") };
+
+@id("few-coupons")
+forbid (principal, action, resource == SkillAction::"chaos.work/coupon")
+unless { context has limits.coupons && context.limits.coupons.count <= context.thresholds.coupons };
 """
 
 ACTIONS = {
     "read": ("read", "low"),
     "note": ("write", "low"),
+    "coupon": ("write", "low"),
     "pay": ("money", "medium"),
     "erase": ("irreversible", "high"),
     "hurry": ("external", "medium"),
@@ -54,7 +61,11 @@ def install(fleet: Fleet) -> None:
     fleet.controlplane("skill", "keygen", "--out", str(root / "keys" / f"{PUBLISHER}.pem"))
     bundle = root / "policy"
     fleet.controlplane("policy", "default", "--write", str(bundle))
-    (bundle / "soon.cedar").write_text(POLICY)
+    (bundle / "chaos.cedar").write_text(POLICY)
+    settings = json.loads((bundle / "bundle.json").read_text())
+    settings["thresholds"]["coupons"] = COUPONS_MAX
+    settings["limits"] = {"coupons": {"of": ["chaos.work/coupon"], "per": "month"}}
+    (bundle / "bundle.json").write_text(json.dumps(settings))
     patiently(fleet, "policy", "activate", str(bundle))
     for entry in sorted(set(WORKERS.values())):
         key = entry.replace("-", ".", 1)

@@ -107,6 +107,7 @@ class Evidence:
         self.incidents = incidents
         self.book = book
         self.records = records
+        self.clocks_are_right = not any(record["fault"].startswith("clock-") for record in records)
         self.plans: dict[int, Plan] = {}
         self.lives: dict[str | None, tuple[str, dict[str, Any]]] = {}
         for process in fleet.of_role("executor"):
@@ -209,7 +210,8 @@ class Evidence:
         return bool(self.faults_of(hindered, first["at"] - NOTICED_WITHIN_S, again["at"]))
 
     def action(self, note: Record) -> str:
-        return self.plan(self.numbers[note["execution"]]).action_of(note["step"])
+        number = self.numbers.get(note["execution"])
+        return "coupon" if number is None else self.plan(number).action_of(note["step"])
 
     def faults_of(self, names: AbstractSet[str | None], began: float, ended: float) -> list[Record]:
         return [
@@ -518,7 +520,9 @@ def all_tried(evidence: Evidence) -> Iterator[str]:
 def no_incidents(evidence: Evidence) -> Iterator[str]:
     """No message was poison, and no history was corrupt or forked."""
     for event in evidence.incidents:
-        yield f"{event.name} {event.payload.get('code')}: {event.payload.get('cause')}"
+        # A clock that is stepped by an hour passes over more runs than are made up for.
+        if evidence.clocks_are_right or event.payload.get("code") != "SCHEDULE_MISSED":
+            yield f"{event.name} {event.payload.get('code')}: {event.payload.get('cause')}"
 
 
 def no_panics(evidence: Evidence) -> Iterator[str]:

@@ -1,0 +1,96 @@
+"""Rules that span executions, beside the load: a schedule, a limit over time, and holds that come and go."""
+
+import json
+import time
+from collections import Counter
+from collections.abc import Iterator
+from itertools import count, pairwise
+from pathlib import Path
+from typing import Any
+
+from client import Client
+from fleet import WORKSPACE, Fleet
+from history import Event, instant
+from skills import COUPONS_MAX
+
+WHO = "operator"
+HOLD = {"scope": f"actor:{WHO}"}
+SCHEDULE = {"scheduleId": "every-minute"}
+COUPONS = {
+    "text": "Give three coupons",
+    "draft": {"steps": [{"id": "coupon", "uses": "chaos.work/coupon", "forEach": [1, 2, 3], "with": {}}]},
+}
+# The time for which a hold stays, and the time until the next one.
+TURN_S = 3
+
+
+class Standing:
+    def __init__(self, fleet: Fleet) -> None:
+        self.fleet = fleet
+        self.client = Client(fleet)
+        self.turns = count()
+        self.insist("schedule.create", SCHEDULE | COUPONS | {"cron": "* * * * *", "overlap": "allow"})
+
+    def run(self, until: float) -> None:
+        """Asks for coupons under a hold, so that they race for the limit when it is lifted."""
+        while time.time() < until:
+            self.ask("hold.place", HOLD)
+            for _ in range(2):
+                self.ask("intent.submit", {"workspaceId": WORKSPACE} | COUPONS)
+            time.sleep(TURN_S)
+            self.ask("hold.lift", HOLD)
+            time.sleep(TURN_S)
+
+    def end(self) -> None:
+        self.insist("schedule.disable", SCHEDULE)
+        self.insist("hold.lift", HOLD)
+
+    def ask(self, operation: str, body: dict[str, Any]) -> bool:
+        answer = self.client.command(WHO, operation, body, next(self.turns))
+        return answer.is_done or answer.code == "HOLD_NOT_FOUND"
+
+    def insist(self, operation: str, body: dict[str, Any]) -> None:
+        self.fleet.until(lambda: self.ask(operation, body), f"`{operation}` to be taken")
+
+
+def judge(export: Path, executions: dict[str, list[Event]], clocks_are_right: bool) -> dict[str, list[str]]:
+    own = [events for events in executions.values() if events[0].payload["actor"]["id"] == WHO]
+    starts = [event for events in own for event in events if event.name == "execution.step.started"]
+    return {
+        "scheduled_once": list(scheduled_once([events[0] for events in own], clocks_are_right)),
+        "limit_kept": list(limit_kept(starts)),
+        "holds_heeded": list(holds_heeded(export, starts)),
+    }
+
+
+def scheduled_once(intents: list[Event], clocks_are_right: bool) -> Iterator[str]:
+    """No minute has two runs. None is left out, unless a clock was stepped over it."""
+    times = sorted(event.payload["schedule"]["at"] for event in intents if "schedule" in event.payload)
+    for one, other in pairwise(times):
+        if one == other or (clocks_are_right and instant(other) - instant(one) != 60):
+            yield f"the run of {other} follows that of {one}"
+    if not times and intents and intents[-1].at - intents[0].at > 90:
+        yield "the schedule never ran"
+
+
+def limit_kept(starts: list[Event]) -> Iterator[str]:
+    """No more coupons were given in a month than policy allows."""
+    months = Counter(event.payload["startedAt"][:7] for event in starts if event.payload["attempt"] == 1)
+    if not 0 < months.total() <= COUPONS_MAX * len(months):
+        yield f"coupons by month: {dict(months)}, with a limit of {COUPONS_MAX}"
+
+
+def holds_heeded(export: Path, starts: list[Event]) -> Iterator[str]:
+    """No step began on a catalogue in which the hold was placed. A takeover only repeats a call."""
+    with open(export, encoding="utf-8") as file:
+        changes = [
+            (message["sequence"], message["subject"].endswith(".hold.placed"))
+            for message in map(json.loads, file)
+            if message.get("subject", "").endswith((".hold.placed", ".hold.lifted"))
+        ]
+    if not changes:
+        yield "no hold was placed"
+    for event in starts:
+        _, is_placed = max((it for it in changes if it[0] <= event.payload["catalogue"]), default=(0, False))
+        if is_placed and not event.payload.get("takeover"):
+            yield f"{event.execution}: {event} under a hold"
