@@ -60,7 +60,7 @@ pub fn is_fair(before: &Report, after: &Report) -> bool {
 /// The conditions that have to be equal for a fair comparison.
 fn conditions(report: &Report) -> impl PartialEq {
     let it = &report.conditions;
-    let chosen = (it.concurrency, it.rate, it.plan, it.through);
+    let chosen = (it.concurrency, it.rate, it.plan, it.size, it.through);
     (
         chosen,
         (it.over.clone(), it.durability.clone()),

@@ -1,4 +1,4 @@
-//! The plan of the measured executions: five steps that echo their input.
+//! The plan of the measured executions: steps that echo their input.
 
 use contracts::{canonical::Digest, ids::WorkspaceId};
 use serde_json::{Value, json};
@@ -8,7 +8,26 @@ pub const ENTRY_POINT: &str = "bench-echo";
 
 const SKILL: &str = "bench.echo";
 
-const STEPS: usize = 5;
+/// The size of the plan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::Args, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Size {
+    /// Steps of each execution
+    #[arg(long, default_value_t = Self::default().steps, value_parser = clap::value_parser!(u16).range(1..=256))]
+    pub steps: u16,
+    /// KiB that are added to the input and the output of each step; an intent has at most 1 MiB
+    #[arg(long, value_name = "KIB", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..1024))]
+    pub payload_kib: u16,
+}
+
+impl Default for Size {
+    fn default() -> Self {
+        Self {
+            steps: 5,
+            payload_kib: 0,
+        }
+    }
+}
 
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
@@ -33,19 +52,20 @@ pub enum Through {
 }
 
 /// The input of every submission.
-pub fn body(workspace: &WorkspaceId, width: Width, through: Through) -> Value {
+pub fn body(workspace: &WorkspaceId, size: Size, width: Width, through: Through) -> Value {
     let action = match through {
         Through::Builtin => "core.echo/echo".to_owned(),
         Through::Nats => format!("{SKILL}/echo"),
     };
-    let id = |number: usize| format!("step-{number}");
-    let steps: Vec<Value> = (1..=STEPS)
+    let id = |number: u16| format!("step-{number}");
+    let filler = " and".repeat(usize::from(size.payload_kib) * 256);
+    let steps: Vec<Value> = (1..=size.steps)
         .map(|number| {
             let needs: Vec<String> = match width {
                 Width::Sequence if number > 1 => vec![id(number - 1)],
                 Width::Sequence | Width::Parallel => Vec::new(),
             };
-            let says = format!("this is what step {number} says");
+            let says = format!("this is what step {number} says{filler}");
             let inputs = json!({ "message": says });
             json!({ "id": id(number), "uses": action, "needs": needs, "with": inputs })
         })

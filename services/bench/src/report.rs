@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     pattern::ConsumerState,
-    plan::{Through, Width},
+    plan::{Size, Through, Width},
     timings::{LogSize, Timings},
     usage::{Usage, Used},
 };
@@ -40,6 +40,8 @@ pub struct Conditions {
     pub concurrency: Option<u32>,
     pub rate: Option<u32>,
     pub plan: Width,
+    #[serde(default)]
+    pub size: Size,
     pub through: Through,
     pub over: String,
     /// `process` or `disk`: what an acknowledged event survives.

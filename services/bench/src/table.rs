@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Display, Formatter};
 
+use contracts::wording::count;
+
 use crate::{
     pattern::ConsumerState,
     plan::{Through, Width},
@@ -26,6 +28,7 @@ impl Display for Conditions {
             concurrency,
             rate,
             plan,
+            size,
             through,
             over,
             durability,
@@ -42,9 +45,14 @@ impl Display for Conditions {
             (Some(concurrency), None) => format!("{concurrency} at once"),
             (None, None) => String::new(),
         };
+        let steps = count(size.steps.into(), "step");
+        let payload = match size.payload_kib {
+            0 => String::new(),
+            kib => format!(" of {kib} KiB"),
+        };
         let plan = match plan {
-            Width::Sequence => "five steps in sequence",
-            Width::Parallel => "five steps at once",
+            Width::Sequence => "in sequence",
+            Width::Parallel => "at once",
         };
         let through = match through {
             Through::Builtin => "the built-in skill",
@@ -52,7 +60,7 @@ impl Display for Conditions {
         };
         writeln!(
             f,
-            "{executions} executions of {plan}, {through}, over {over}, {pace}"
+            "{executions} executions of {steps}{payload} {plan}, {through}, over {over}, {pace}"
         )?;
         writeln!(
             f,

@@ -125,6 +125,7 @@ impl Run {
             concurrency: self.rate.is_none().then_some(conditions.concurrency),
             rate: self.rate,
             plan: conditions.plan,
+            size: conditions.size,
             through: conditions.through,
             over: match over {
                 Over::Http => "http".to_owned(),
@@ -227,7 +228,12 @@ impl Stage {
             JetStreamJournal::connect(&log::reader(&plane.context)?)
                 .await
                 .map_err(log::refused)?,
-            plan::body(&context.workspace, conditions.plan, conditions.through),
+            plan::body(
+                &context.workspace,
+                conditions.size,
+                conditions.plan,
+                conditions.through,
+            ),
         )
         .await?;
         let at_once = Pace::AtOnce(conditions.concurrency as usize);

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use bench::plan::{Through, Width};
+use bench::plan::{Size, Through, Width};
 use journal::layout::StreamCount;
 
 use super::cluster::Servers;
@@ -23,7 +23,9 @@ pub struct Conditions {
     /// Executions before that, which are not measured
     #[arg(long, default_value_t = 300)]
     pub warm_up: u32,
-    /// Five steps, one after the other or at once
+    #[command(flatten)]
+    pub size: Size,
+    /// Whether the steps run one after the other or at once
     #[arg(long, value_enum, default_value_t = Width::Sequence)]
     pub plan: Width,
     /// What runs the steps: the executor itself, or a worker process
