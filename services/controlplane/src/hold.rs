@@ -120,13 +120,23 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
+fn covered(hold: &Hold) -> String {
+    let reach = if hold.everywhere {
+        " in every workspace"
+    } else {
+        ""
+    };
+    format!("{}{reach}", hold.scope)
+}
+
 fn placed(screen: Screen, output: &PlaceOutput) -> String {
     let Hold {
-        scope,
         placed_by,
         placed_at,
         reason,
+        ..
     } = &output.hold;
+    let scope = covered(&output.hold);
     if output.placed {
         let held = screen.waiting("held");
         return format!("{held}  {scope}  nothing new begins, and what is under way ends");
@@ -152,7 +162,7 @@ fn listed(screen: Screen, holds: &[Hold], waiting: Option<u64>) -> String {
         .iter()
         .map(|hold| {
             vec![
-                hold.scope.to_string(),
+                covered(hold),
                 hold.placed_at.to_string(),
                 hold.placed_by.to_string(),
                 hold.reason.as_deref().map(plain).unwrap_or_default(),

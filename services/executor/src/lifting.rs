@@ -25,11 +25,17 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
     let Some((hold, lifted)) = lifted(host, &delivery.message).await? else {
         return Ok(());
     };
-    let workspace = hold.workspace();
-    let waiting = host
-        .journal
-        .armed(Service::Executor, workspace, HOLD_LIFTED);
-    let waiting = waiting.await?;
+    let catalogue = host.catalogue.confirmed_since(Instant::now()).await?;
+    let mut waiting = Vec::new();
+    for workspace in catalogue.held_from(hold.workspace()) {
+        waiting.extend(
+            host.journal
+                .armed(Service::Executor, workspace, HOLD_LIFTED)
+                .await?,
+        );
+        // The list of each workspace takes a request for every shard.
+        let _ = delivery.handle.in_progress().await;
+    }
     tracing::info!(scope = %lifted.scope, executions = waiting.len(), "a hold is lifted");
     let pace = u64::from(lifted.per_second.unwrap_or(PER_SECOND_MAX).max(1));
     let mut told = Instant::now();

@@ -71,7 +71,9 @@ async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Prob
     match scope {
         HoldScope::All | HoldScope::Actor(_) => Ok(()),
         HoldScope::Skill(key) => {
-            let is_known = catalogue().await?.versions(workspace, key).next().is_some();
+            let catalogue = catalogue().await?;
+            let mut covered = catalogue.held_from(workspace).into_iter();
+            let is_known = covered.any(|it| catalogue.versions(it, key).next().is_some());
             let detail = format!("there is no skill `{key}`: check it against `skill.list`");
             is_known
                 .then_some(())
@@ -79,7 +81,10 @@ async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Prob
         }
         HoldScope::Publisher(id) => {
             let catalogue = catalogue().await?;
-            let is_known = catalogue.usable(workspace).any(|it| it.publisher == *id);
+            let covered = catalogue.held_from(workspace).into_iter();
+            let is_known = covered
+                .flat_map(|it| catalogue.usable(it))
+                .any(|it| it.publisher == *id);
             let message = format!("no installed skill is by `{id}`: `skill.list` names publishers");
             is_known
                 .then_some(())

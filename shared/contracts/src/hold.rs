@@ -112,6 +112,9 @@ pub struct Hold {
     pub placed_at: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// True if it was placed in the workspace `global`. It covers every workspace, and is lifted only there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub everywhere: bool,
 }
 
 /// The steps of an execution that wait until a hold is lifted.

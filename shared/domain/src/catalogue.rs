@@ -238,7 +238,7 @@ impl Catalogue {
                 self.holds
                     .entry(workspace.clone())
                     .or_default()
-                    .place(event);
+                    .place(workspace, event);
             }
             Event::HoldLifted(event) => {
                 self.holds.entry(workspace.clone()).or_default().lift(event);
@@ -324,18 +324,29 @@ impl Catalogue {
         }
     }
 
-    /// The holds that are placed in a workspace, the widest first.
+    /// The holds that apply in a workspace, the widest first.
     pub fn holds(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &Arc<Hold>> {
-        let placed = self.holds.get(workspace);
-        placed.into_iter().flat_map(Placed::iter)
+        self.placed(workspace).flat_map(Placed::iter)
+    }
+
+    fn placed(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &Placed> {
+        let own = self.holds.get(workspace).filter(|_| !workspace.is_global());
+        self.holds.get(WorkspaceId::GLOBAL).into_iter().chain(own)
+    }
+
+    /// The workspaces that a hold covers if it is placed in this one. Nothing runs in a workspace without a policy.
+    pub fn held_from<'a>(&'a self, workspace: &'a WorkspaceId) -> BTreeSet<&'a WorkspaceId> {
+        let all = workspace.is_global().then(|| self.policies.keys());
+        all.into_iter().flatten().chain([workspace]).collect()
     }
 
     /// The first hold that covers a step with this skill, in an execution that `asker` asked for.
     pub fn hold_on(&self, workspace: &WorkspaceId, asker: &Actor, pin: &Pin) -> Option<&Arc<Hold>> {
-        let placed = self.holds.get(workspace)?;
-        let skill = self.skill(workspace, pin);
-        let publisher = skill.map(|skill| skill.publisher.as_str());
-        placed.on(asker, &pin.key, publisher)
+        self.placed(workspace).find_map(|placed| {
+            let skill = self.skill(workspace, pin);
+            let publisher = skill.map(|skill| skill.publisher.as_str());
+            placed.on(asker, &pin.key, publisher)
+        })
     }
 
     /// The notices of a workspace. Absent if it never had any rule.

@@ -10,7 +10,7 @@ use contracts::{
     },
     facts::Actor,
     hold::{Hold, HoldScope},
-    ids::SkillKey,
+    ids::{SkillKey, WorkspaceId},
     record::{Head, Recorded},
     time::Timestamp,
 };
@@ -27,14 +27,14 @@ pub struct Holds {
 
 /// The reason why a request is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no hold on `{0}`")]
+#[error("this workspace has placed no hold on `{0}`")]
 pub struct NotPlaced(pub HoldScope);
 
 impl Holds {
     #[must_use]
     pub fn evolve(mut self, recorded: &Recorded) -> Self {
         if let Event::HoldPlaced(event) = &recorded.event {
-            self.placed = Some(placed(event));
+            self.placed = Some(placed(recorded.subject.aggregate.workspace(), event));
         } else if let Event::HoldLifted(event) = &recorded.event {
             self.placed = None;
             self.lifted = Some(Arc::clone(event));
@@ -44,12 +44,13 @@ impl Holds {
     }
 }
 
-fn placed(event: &HoldPlaced) -> Hold {
+fn placed(workspace: &WorkspaceId, event: &HoldPlaced) -> Hold {
     Hold {
         scope: event.scope.clone(),
         placed_by: event.by.id.clone(),
         placed_at: event.placed_at,
         reason: event.reason.clone(),
+        everywhere: workspace.is_global(),
     }
 }
 
@@ -106,8 +107,8 @@ pub fn lift(
 pub struct Placed(BTreeMap<HoldScope, Arc<Hold>>);
 
 impl Placed {
-    pub fn place(&mut self, event: &HoldPlaced) {
-        let hold = Arc::new(placed(event));
+    pub fn place(&mut self, workspace: &WorkspaceId, event: &HoldPlaced) {
+        let hold = Arc::new(placed(workspace, event));
         self.0.entry(event.scope.clone()).or_insert(hold);
     }
 

@@ -257,3 +257,44 @@ fn the_longest_names_have_passwords_too() {
         revoked.out
     );
 }
+
+#[tokio::test]
+async fn an_operator_of_global_holds_back_other_workspaces_and_alone_lets_them_go_on() {
+    let world = World::up().await;
+    let added = world.ask(&[
+        "user",
+        "add",
+        "maria",
+        "--role",
+        "operator",
+        "--workspace",
+        "global",
+    ]);
+    let on_call = |words: &[&str]| with_token(&world, &token_of(&added), words);
+    let until = tokio::time::Instant::now() + testkit::process::PATIENCE;
+    while on_call(&["hold", "list"]).code != 0 {
+        assert!(
+            tokio::time::Instant::now() < until,
+            "the token is not let in"
+        );
+    }
+    let placed = on_call(&["hold", "place", "--skill", "core.echo"]);
+    assert!(
+        placed.out.contains("in every workspace"),
+        "{}{}",
+        placed.out,
+        placed.err
+    );
+
+    let draft = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
+    let id = world.submit(&["Say hello", "--draft", draft]);
+    wait_until(&world, &id, "execution.held").await;
+    assert_eq!(world.ask(&["hold", "list"])["holds"][0]["everywhere"], true);
+    let lift = ["hold", "lift", "--skill", "core.echo"];
+    assert!(world.type_in(&lift).err.contains("HOLD_NOT_FOUND"));
+
+    assert_eq!(on_call(&lift).code, 0);
+    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
+    assert_eq!(world.type_in(&["replay", "--all"]).code, 0);
+    assert_eq!(world.type_in(&["replay", &id]).code, 0);
+}

@@ -318,6 +318,11 @@ fn held(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
             format!("{what} is held since {at} by `{by}`{why}."),
         )
     };
+    if hold.everywhere {
+        let advice =
+            "The hold covers every workspace. An operator of the workspace `global` lifts it.";
+        return then(explained, advice, []);
+    }
     then(
         explained,
         "Lift the hold. Until then nothing new begins; votes, deadlines and expiries count.",

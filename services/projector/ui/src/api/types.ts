@@ -177,6 +177,7 @@ export interface Incident {
 /** Nothing new begins of what it covers: `all`, `skill:…`, `publisher:…` or `actor:…`. */
 export interface Hold {
   scope: string;
+  everywhere?: boolean;
   placedBy: string;
   placedAt: string;
   reason?: string | null;

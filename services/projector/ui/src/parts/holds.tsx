@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { get, may, Problem, post, wordsOf } from '../api/client';
+import { get, may, me, Problem, post, wordsOf } from '../api/client';
 import type { Hold } from '../api/types';
 import { covered } from '../model/words';
 import { Dialog, FormEnd } from './dialog';
@@ -26,11 +26,11 @@ export function Holds({ round }: { round: number }) {
     <section aria-label="Holds">
       <ul class="incidents holds">
         {value.holds.map((hold) => (
-          <li key={hold.scope}>
+          <li key={`${hold.everywhere} ${hold.scope}`}>
             <Signal tone="held" size={20} />
             <div>
               <h2>
-                <Said text={covered(hold.scope)} /> is held
+                <Said text={covered(hold.scope)} /> is held{hold.everywhere && ' in every workspace'}
               </h2>
               {hold.reason && (
                 <p>
@@ -46,7 +46,7 @@ export function Holds({ round }: { round: number }) {
                 </span>
               </p>
             </div>
-            {may('hold.set') && (
+            {may('hold.set') && (!hold.everywhere || me.value?.workspace === 'global') && (
               <button type="button" onClick={() => choose(hold)}>
                 Lift…
               </button>

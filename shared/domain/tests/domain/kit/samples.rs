@@ -436,6 +436,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
                 hold: Hold {
                     scope: HoldScope::All,
                     placed_by: by.id,
+                    everywhere: false,
                     placed_at: time,
                     reason: None,
                 },
