@@ -93,8 +93,8 @@ pub(crate) fn strictest<'a>(
 }
 
 /// The voters whom both sets accept, each for the time in which both do.
-fn common(some: &BTreeSet<Deputy>, others: &BTreeSet<Deputy>) -> BTreeSet<Deputy> {
-    let pairs = some.iter().flat_map(|one| {
+fn common(voters: &BTreeSet<Deputy>, others: &BTreeSet<Deputy>) -> BTreeSet<Deputy> {
+    let pairs = voters.iter().flat_map(|one| {
         let same = others.iter().filter(|other| other.who == one.who);
         same.map(|other| Deputy {
             who: one.who.clone(),

@@ -401,6 +401,8 @@ export interface Failure {
 }
 /** A hold that was placed and not lifted. */
 export interface Hold {
+    /** True if it was placed in the workspace `global`. It covers every workspace, and is lifted only there. */
+    everywhere?: boolean;
     placedAt: string;
     placedBy: string;
     reason?: string;

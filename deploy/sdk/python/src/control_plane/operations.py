@@ -473,6 +473,8 @@ class Failure(TypedDict):
 class Hold(TypedDict):
     """A hold that was placed and not lifted."""
 
+    # True if it was placed in the workspace `global`. It covers every workspace, and is lifted only there.
+    everywhere: NotRequired[bool]
     placedAt: str
     placedBy: str
     reason: NotRequired[str]
