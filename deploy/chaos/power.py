@@ -65,6 +65,17 @@ class Run:
         return [(it["execution"], it["step"], it["attempt"]) for it in map(json.loads, lines) if "dispatched" in it]
 
     @contextmanager
+    def staging(self) -> Iterator[None]:
+        """Has a single broker stage its batches in memory, as under `controlplane up`, and then loses that memory."""
+        if not self.fleet.options.staging_in_memory:
+            yield
+            return
+        folder = self.disks["n1"].path / "jetstream/CONTROL_PLANE/streams/CONTROL_PLANE_00/batches"
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as memory:
+            self.fleet.until(partial(link, folder, memory), "a pause between two batches")
+            yield
+
+    @contextmanager
     def load(self) -> Iterator[None]:
         client, over = Client(self.fleet), threading.Event()
         body = {"workspaceId": fleets.WORKSPACE, "text": "Take five notes", "draft": {"steps": STEPS}}
@@ -91,7 +102,7 @@ class Run:
         enough = len(self.calls()) + CALLS
         # Services stay down until the log was read: they would write some of the lost events again.
         services = fleet.of_role(*fleets.SERVICES)
-        with self.load():
+        with self.staging(), self.load():
             fleet.until(lambda: len(self.calls()) >= enough, "calls of the workers")
             brokers = [fleet.processes[fleet.leader()]] if only_leader else fleet.of_role("broker")
             for process in brokers + services:
@@ -136,12 +147,23 @@ class Run:
         return not lost and not unrecorded
 
 
+def link(folder: Path, target: str) -> bool:
+    try:
+        if folder.exists():
+            folder.rmdir()
+        folder.symlink_to(target)
+    except OSError:
+        return False
+    return True
+
+
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("--servers", type=int, choices=(1, 3), default=1)
     add("--durability", choices=("process", "disk"), default="disk")
     add("--only-leader", action="store_true", help="cut the broker that leads the log, and not all of them")
+    add("--staging-in-memory", action="store_true", help="as `controlplane up` runs its broker")
     add("--cuts", type=int, default=3, metavar="N", help="default: 3")
     add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
         help="where the services are (default: target/debug)")  # fmt: skip

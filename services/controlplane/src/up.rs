@@ -6,7 +6,7 @@
 //! * [`ground`]: everything that is settled before a process starts
 //! * [`people`]: the principals of a new control plane
 //! * [`addresses`]: keeps addresses from one start to the next
-//! * [`broker`]: finds nats-server, and runs it
+//! * [`broker`]: finds nats-server, and runs it; [`staging`]: saves it fsyncs
 //! * [`child`]: a supervised process; [`sign`]: shows that it is ready; [`services`]: the services
 //! * [`bridges`]: workers that call tools elsewhere
 //! * [`gateway`]: a single address for commands and queries
@@ -24,6 +24,7 @@ pub mod ground;
 pub mod people;
 pub mod services;
 pub mod sign;
+pub mod staging;
 
 use std::{
     collections::BTreeMap,
@@ -108,6 +109,7 @@ pub async fn start(
             passwords: args.nats_passwords.clone().map(Passwords),
             replicas: None,
             is_ours: false,
+            staging: None,
         },
         None => broker::start(&ground, children).await?,
     };
@@ -136,6 +138,7 @@ pub async fn start_on(
         passwords,
         replicas,
         is_ours,
+        staging,
     } = broker;
     let streams = settings.stream_count()?;
     let tls = nats_tls.options()?;
@@ -150,6 +153,9 @@ pub async fn start_on(
     };
     let log = install::install(&installer, asked).await?;
     note_log(screen, &install::done(&log), settings.republish);
+    if let Some(staging) = staging {
+        staging.keep_in_memory(children);
+    }
 
     if let Some(passwords) = &passwords {
         known_to_broker(&mut people, &settings.workspace, passwords);
@@ -158,10 +164,7 @@ pub async fn start_on(
     let scheme = encryption.as_ref().map_or("http", |_| "https");
     let url = format!("{scheme}://{}", reached(address));
     let checkpoint_key = evidence::own_key(&directory.checkpoint_key())?;
-    if !directory.session_key().exists() {
-        write_private(&directory.session_key(), random_text().as_bytes())
-            .context("cannot write the key for sessions")?;
-    }
+    ensure_session_key(directory)?;
     let Found { behind, all } = services::start(
         &services::Wanted {
             directory,
@@ -222,6 +225,14 @@ pub async fn start_on(
             .map(|(service, address)| (service, format!("http://{address}/metrics")))
             .collect(),
     })
+}
+
+fn ensure_session_key(directory: &Directory) -> anyhow::Result<()> {
+    if !directory.session_key().exists() {
+        write_private(&directory.session_key(), random_text().as_bytes())
+            .context("cannot write the key for sessions")?;
+    }
+    Ok(())
 }
 
 fn note_log(screen: Screen, done: &str, is_republished: bool) {

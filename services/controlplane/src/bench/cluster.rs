@@ -59,6 +59,7 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
         passwords: Some(passwords),
         replicas: Some(Servers::Three.number()),
         is_ours: true,
+        staging: None,
     })
 }
 

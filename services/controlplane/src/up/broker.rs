@@ -19,6 +19,7 @@ use super::{
     child::{Children, Recipe, die_with_parent},
     ground::Ground,
     sign::{Sign, address, own_address},
+    staging::Staging,
 };
 use crate::{
     context::write_private,
@@ -96,6 +97,8 @@ pub struct Broker {
     pub replicas: Option<u8>,
     /// True if this command started the broker, with a user for each principal.
     pub is_ours: bool,
+    /// Present if the broker stages batches in the data directory.
+    pub staging: Option<Staging>,
 }
 
 /// Starts the broker at its previous address, or on a free port.
@@ -115,6 +118,7 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
     let config_file = directory.broker().join("nats-server.conf");
     let store = directory.broker().join("data");
     settle_streams(&store)?;
+    let staging = Staging::of(&store, settings.stream_count()?);
     let here = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let held = addresses::listen(directory, Part::Broker, here, None, ground.screen).await?;
     let address = held.local_addr().context("cannot tell the address")?;
@@ -145,6 +149,7 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
         passwords: Some(passwords),
         replicas: Some(1),
         is_ours: true,
+        staging: (settings.durability == Survives::Disk).then_some(staging),
     })
 }
 

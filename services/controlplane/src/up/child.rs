@@ -204,6 +204,12 @@ impl Child {
         &self.name
     }
 
+    pub fn starts(&self) -> Starts {
+        let mut life = self.life.clone();
+        life.mark_unchanged();
+        Starts(life)
+    }
+
     /// Waits until the child is ready. Fails if the child ends before that, or takes too long.
     pub async fn ready(&self) -> Result<(), Failure> {
         let mut life = self.life.clone();
@@ -236,6 +242,21 @@ impl Child {
             self.log.display(),
             tail(&self.log, log_from)
         ))
+    }
+}
+
+/// The later starts of a child.
+pub struct Starts(watch::Receiver<Life>);
+
+impl Starts {
+    /// Waits until the child is ready again. Returns `false` if it is not started any more.
+    pub async fn next(&mut self) -> bool {
+        self.0.changed().await.is_ok()
+            && self
+                .0
+                .wait_for(|life| life.stage == Stage::Ready)
+                .await
+                .is_ok()
     }
 }
 

@@ -295,3 +295,34 @@ fn token(world: &World) -> String {
         serde_json::from_str(&world.file("credentials.json")).unwrap();
     credentials["admin"]["token"].as_str().unwrap().to_owned()
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn batches_are_staged_in_memory_after_every_start_and_nothing_depends_on_it() {
+    let world = World::up_with(&["--durability", "disk"]).await;
+    let link = world.path("broker/data/jetstream/CONTROL_PLANE/streams/CONTROL_PLANE_00/batches");
+    // The skipped steps are enough events at once for a batch.
+    let draft = r#"{"steps":[{"id":"each","uses":"core.echo/echo","with":{},
+        "forEach":[1,2,3,4,5,6,7,8,9],"when":"item > 9"}]}"#;
+    let completes = || {
+        let watched = world.type_in(&["intent", "submit", "Hello", "--draft", draft, "--watch"]);
+        assert_eq!(watched.code, 0, "{}", watched.err);
+    };
+
+    kill9(world.pid_of("nats-server"));
+    world.process().line("`nats-server` is ready again").await;
+    completes();
+    let memory = fs::canonicalize(&link).unwrap();
+    assert!(memory.starts_with("/dev/shm"), "{}", memory.display());
+    let used = || fs::metadata(&memory).unwrap().modified().unwrap();
+    let before = used();
+    completes();
+    assert!(used() > before, "no batch was staged");
+
+    fs::remove_dir_all(&memory).unwrap();
+    completes();
+    assert_eq!(world.type_in(&["replay", "--all"]).code, 0);
+    world.process().interrupt();
+    assert!(world.process().wait(STOP_WITHIN).await.success());
+    assert!(!link.is_symlink());
+}
