@@ -55,8 +55,13 @@ const LOAD_FROM: usize = 16;
 /// much.
 const TRANSACTION_EVERY_MAX: Duration = Duration::from_millis(100);
 
+/// The number of events in a transaction that counts as heavy load, and the longest time to the next one then. Each
+/// transaction builds the rows of its executions anew, with all their steps.
+const HEAVY_LOAD_FROM: usize = 256;
+const TRANSACTION_EVERY_HEAVY: Duration = Duration::from_millis(500);
+
 /// The share of the time that transactions may take under load: one part in this many, within the
-/// two limits above.
+/// limits above.
 const TRANSACTIONS_ONE_IN: u32 = 20;
 
 /// The time to wait after a failed transaction. The disk may be full, or a backup may lock the file.
@@ -227,12 +232,13 @@ impl Projection {
                 if let Stored::Stopped = stored {
                     return Ok(());
                 }
-                let every = if count < LOAD_FROM {
-                    TRANSACTION_EVERY
-                } else {
-                    (begun.elapsed() * TRANSACTIONS_ONE_IN)
-                        .clamp(TRANSACTION_EVERY, TRANSACTION_EVERY_MAX)
+                let longest = match count {
+                    0..LOAD_FROM => TRANSACTION_EVERY,
+                    LOAD_FROM..HEAVY_LOAD_FROM => TRANSACTION_EVERY_MAX,
+                    _ => TRANSACTION_EVERY_HEAVY,
                 };
+                let every =
+                    (begun.elapsed() * TRANSACTIONS_ONE_IN).clamp(TRANSACTION_EVERY, longest);
                 pace = Pace {
                     due: begun + every,
                     due_if_awaited: begun + TRANSACTION_EVERY,
