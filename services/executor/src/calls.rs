@@ -28,18 +28,29 @@ pub struct Calls {
     attempts: HashMap<Id, (StepId, u32)>,
     /// Outcomes that are not stored yet.
     brought: Vec<Brought>,
+    /// The numbers of the attempts in `attempts` and `brought`. Each decision asks about every started step.
+    under_way: HashMap<StepId, Vec<u32>>,
 }
 
 impl Calls {
     pub fn start(&mut self, call: Call) {
         let attempt = (call.started.step_id.clone(), call.started.attempt);
+        self.begin(&attempt.0, attempt.1);
         let task = self.running.spawn(call.run().in_current_span());
         self.attempts.insert(task.id(), attempt);
     }
 
     /// Adds the outcome of an attempt that was not dispatched.
     pub fn bring(&mut self, brought: Brought) {
+        self.begin(&brought.step, brought.attempt);
         self.brought.push(brought);
+    }
+
+    fn begin(&mut self, step: &StepId, attempt: u32) {
+        self.under_way
+            .entry(step.clone())
+            .or_default()
+            .push(attempt);
     }
 
     /// Returns `true` if every attempt has ended and its end is stored.
@@ -48,15 +59,9 @@ impl Calls {
     }
 
     pub fn is_under_way(&self, step: &StepId, attempt: u32) -> bool {
-        let running = self
-            .attempts
-            .values()
-            .any(|(id, number)| id == step && *number == attempt);
-        running
-            || self
-                .brought
-                .iter()
-                .any(|brought| brought.step == *step && brought.attempt == attempt)
+        self.under_way
+            .get(step)
+            .is_some_and(|numbers| numbers.contains(&attempt))
     }
 
     /// Waits until an attempt has an outcome, or for ever if none is running. Safe to cancel.
@@ -94,7 +99,11 @@ impl Calls {
 
     /// Removes the outcome that was last returned by [`Self::to_store`], once its end is stored or refused.
     pub fn stored(&mut self) {
-        self.brought.pop();
+        if let Some(brought) = self.brought.pop()
+            && let Some(numbers) = self.under_way.get_mut(&brought.step)
+        {
+            numbers.retain(|number| *number != brought.attempt);
+        }
     }
 
     /// Aborts all calls and discards their outcomes, because no end can be stored any more.
@@ -102,5 +111,6 @@ impl Calls {
         self.running.abort_all();
         self.attempts.clear();
         self.brought.clear();
+        self.under_way.clear();
     }
 }

@@ -34,6 +34,7 @@ use host::{
     tracked::Tracked,
     trouble::{RETRY_AFTER, Trouble},
 };
+use journal::append::TOGETHER_MAX;
 use telemetry::{logging, metrics::decisions::Outcome, trace::told::Parent};
 use tokio::{
     sync::mpsc,
@@ -61,6 +62,10 @@ const FACTS_SHARED_FOR: Duration = Duration::from_millis(500);
 /// the next events.
 const FACTS_WITHIN: Duration = Duration::from_millis(100);
 
+/// The time for which the starts of one decision are stored without deciding again. Their time limits run from the
+/// decision on.
+const DECISION_AGE_MAX: Duration = Duration::from_millis(100);
+
 /// The timer that wakes whichever process drives the execution after this process has stored the
 /// end of an attempt. It is armed before the end is stored, and fires after `GO_ON_WITHIN_MS`
 /// unless this process makes it fire at once.
@@ -85,6 +90,7 @@ pub async fn run(
     let mut driver = Driver {
         host: fleet.host(),
         execution: Tracked::unread(fleet.host()),
+        ahead: None,
         aggregate: aggregate.clone(),
         held,
         turns,
@@ -123,6 +129,8 @@ struct Driver<'a> {
     host: &'a Host,
     aggregate: AggregateId,
     execution: Tracked<Execution>,
+    /// The copy of the state on which events were last decided ahead. It saves copying all steps for each step.
+    ahead: Option<Execution>,
     held: Deliveries,
     turns: OthersTurns,
     /// The latest due time among the timers that have fired.
@@ -391,7 +399,11 @@ impl Driver<'_> {
         if events.is_empty() {
             return Ok(false);
         }
-        if self.host.journal.gathers() && is_fresh(&facts) {
+        // Storing ahead decides anew for each start. With many steps that are ready, that takes quadratic time.
+        let is_start = |event: &&Event| matches!(event, Event::StepStarted(_));
+        let is_wide = events.iter().filter(is_start).count() > TOGETHER_MAX;
+        let decided = Instant::now();
+        if self.host.journal.gathers() && is_fresh(&facts) && !is_wide {
             if let (Some(lead), Some(first)) = (self.held.cause(), events.into_iter().next()) {
                 let first = (first, lead.parent);
                 let stored = self.store_ahead(first, lead, &facts, now).await?;
@@ -432,7 +444,8 @@ impl Driver<'_> {
                     break;
                 }
             }
-            if self.turns.is_any() || self.host.shutdown.is_cancelled() {
+            let is_stale = is_wide && decided.elapsed() > DECISION_AGE_MAX;
+            if is_stale || self.turns.is_any() || self.host.shutdown.is_cancelled() {
                 break;
             }
         }
@@ -515,14 +528,13 @@ impl Driver<'_> {
         };
         let fresh = self.held.fresh();
         let plan = &run.judged.compiled.plan;
-        let theirs: BTreeSet<EventId> = plan
+        let theirs: BTreeSet<EventId> = run
             .steps
             .iter()
-            .filter(|step| !steps::ends_by_itself(step))
-            .filter_map(|step| run.steps.get(&step.id))
-            .filter_map(Step::attempt)
-            .filter(|attempt| attempt.owner != self.host.incarnation)
-            .filter_map(|attempt| attempt.wake)
+            .filter_map(|(id, step)| Some((id, step.attempt()?)))
+            .filter(|(_, attempt)| attempt.owner != self.host.incarnation)
+            .filter(|(id, _)| !plan.step(id).is_some_and(steps::ends_by_itself))
+            .filter_map(|(_, attempt)| attempt.wake)
             .filter(|wake| !fresh.contains(wake))
             .collect();
         self.held.forget(&theirs);

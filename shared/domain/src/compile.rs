@@ -343,7 +343,7 @@ fn check_needs(steps: &[DraftStep], findings: &mut Findings) {
 fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
     let steps = steps.iter().filter(|it| it.step.undoes.is_none());
     let known: BTreeSet<&StepId> = steps.clone().map(|resolved| &resolved.step.id).collect();
-    let edges: BTreeMap<&StepId, BTreeSet<StepId>> = steps
+    let mut edges: BTreeMap<&StepId, BTreeSet<StepId>> = steps
         .clone()
         .map(|resolved| {
             let id = &resolved.step.id;
@@ -353,6 +353,17 @@ fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
             (id, before.collect())
         })
         .collect();
+    // A step is in no cycle if nothing before it is. That settles all steps of a draft that is written in order.
+    for Resolved { step, .. } in steps.clone() {
+        if !edges
+            .get(&step.id)
+            .into_iter()
+            .flatten()
+            .any(|need| edges.contains_key(need))
+        {
+            edges.remove(&step.id);
+        }
+    }
     let mut reported: BTreeSet<StepId> = BTreeSet::new();
     for Resolved { step, .. } in steps.filter(|resolved| resolved.step.is_first()) {
         if reported.contains(&step.id) {

@@ -67,6 +67,13 @@ pub struct Sealed {
     parent: Parent,
 }
 
+impl Sealed {
+    /// The size of the payload.
+    pub fn bytes(&self) -> usize {
+        self.envelope.payload.len()
+    }
+}
+
 /// The stored events of a decision, and the error that stopped the others.
 pub struct Written {
     pub stored: Vec<Recorded>,

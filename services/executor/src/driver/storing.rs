@@ -19,6 +19,9 @@ use telemetry::trace::told::Parent;
 use super::{Driver, FACTS_AGE_MAX, deciding::Deciding};
 use crate::held::Lead;
 
+/// The largest event whose values may stay in memory twice. A new copy of the state shares its values instead.
+const KEPT_TWICE_BYTES_MAX: usize = 4096;
+
 impl Driver<'_> {
     /// Brings the state up to date if it may be behind the held wake-ups or behind the leader.
     pub(super) async fn refresh(&mut self) -> Result<(), Trouble> {
@@ -84,8 +87,11 @@ impl Driver<'_> {
             parent: Parent::Cause,
             now,
         };
+        // Equal heads have equal hashes, so both states are folds of the same events.
+        let known = &self.execution.state;
+        let kept = self.ahead.take().filter(|it| it.head() == known.head());
+        let (mut state, mut sealed) = (kept.unwrap_or_else(|| known.clone()), Vec::new());
         let deciding = self.deciding();
-        let (mut state, mut sealed) = (self.execution.state.clone(), Vec::new());
         let mut next = Some(event);
         while let Some((event, parent)) = next {
             let is_start = matches!(event, Event::StepStarted(_));
@@ -104,6 +110,8 @@ impl Driver<'_> {
                 .filter(|_| sealed.len() < TOGETHER_MAX)
                 .map(|event| (event, lead.parent));
         }
+        let is_small = sealed.iter().all(|it| it.bytes() <= KEPT_TWICE_BYTES_MAX);
+        self.ahead = is_small.then_some(state);
         let until = facts.begun + FACTS_AGE_MAX;
         match self.execution.append_all(&writer, sealed, until).await {
             Ok(stored) => Ok(stored),

@@ -73,3 +73,16 @@ async fn eighty_votes_at_once_all_count_while_what_they_let_go_runs() {
     let history = world.finished(id).await;
     assert_eq!(names(&history).last().unwrap(), "execution.completed");
 }
+
+#[tokio::test]
+async fn steps_that_are_all_ready_at_once_are_each_called_once() {
+    let (world, _services) = World::running(1).await;
+    let worker = Worker::serve(&world.journal, Duration::ZERO).await;
+    let list =
+        json!([{ "id": "s", "uses": "test.shop/look", "forEach": vec![0; STEPS], "with": {} }]);
+    let id = world.submit(&intent(&list)).await;
+    let history = world.finished(id).await;
+    assert_eq!(names(&history).last().unwrap(), "execution.completed");
+    assert_eq!(history.len(), 5 + 2 * STEPS);
+    assert_eq!(worker.counts(), [1; STEPS]);
+}

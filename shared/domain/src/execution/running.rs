@@ -187,9 +187,8 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
     }
     let (mut going_on, mut proposed) = (Vec::new(), 0);
     let (mut over, mut waiting) = (None, Waiting::default());
-    let steps = run.judged.compiled.plan.steps.iter();
-    for step in steps.filter(|step| step.undoes.is_none()) {
-        match steps::next(known, run, step, context) {
+    for (step, state) in run.each_step().filter(|(step, _)| step.undoes.is_none()) {
+        match steps::next(known, run, step, state, context) {
             Next::Idle => {}
             // A failure may stop the run, so nothing starts beside it.
             Next::Stop(reason) => return vec![stop(known, reason, context)],
@@ -211,6 +210,9 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
     if going_on.is_empty() {
         going_on.extend(over.or_else(|| waiting.news(known, run, context)));
     }
+    // A full history stops the run, also between two events of one decision.
+    let room = known.rules.events_max().saturating_sub(known.head.version);
+    going_on.truncate(usize::try_from(room).unwrap_or(usize::MAX));
     going_on
 }
 

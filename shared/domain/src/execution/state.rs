@@ -22,7 +22,7 @@ use super::{
     rules::{COMPILER_THAT_ASKS, Rules},
     step::{Step, StepState},
 };
-use crate::binding::{self, Given};
+use crate::binding::Given;
 
 /// The state of an execution after some of its events.
 #[derive(Debug, Clone, PartialEq)]
@@ -218,6 +218,20 @@ impl Run {
         }
     }
 
+    /// The steps of the plan with their states. Both are sorted by id, so no step has to be searched for.
+    pub fn each_step(&self) -> impl Iterator<Item = (&PlanStep, &Step)> {
+        let planned = self.judged.compiled.plan.steps.iter();
+        planned.zip(&self.steps).filter_map(|(step, (id, state))| {
+            // Only a forged plan is out of order.
+            let state = if *id == step.id {
+                state
+            } else {
+                self.steps.get(&step.id)?
+            };
+            Some((step, state))
+        })
+    }
+
     pub fn in_flight(&self) -> bool {
         self.steps.values().any(Step::in_flight)
     }
@@ -259,9 +273,7 @@ impl Run {
     /// Estimates the memory that the values of the steps take, in bytes.
     pub(super) fn weight(&self) -> usize {
         let of_step = |step: &Step| match &step.state {
-            StepState::Completed { output: value } | StepState::Proposed { inputs: value, .. } => {
-                binding::weight(value)
-            }
+            StepState::Completed { weight, .. } | StepState::Proposed { weight, .. } => *weight,
             StepState::Pending
             | StepState::Started(_)
             | StepState::Accepted { .. }

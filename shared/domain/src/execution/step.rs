@@ -88,6 +88,8 @@ pub enum StepState {
         /// The version of the proposal event.
         version: u64,
         inputs: Arc<Value>,
+        /// The memory that the inputs take, in bytes.
+        weight: usize,
         inputs_digest: Digest,
     },
     Started(Attempt),
@@ -101,6 +103,8 @@ pub enum StepState {
     },
     Completed {
         output: Arc<Value>,
+        /// The memory that the output takes, in bytes. Every decision needs it, so it is measured only once.
+        weight: usize,
     },
     Failed {
         code: String,
@@ -164,7 +168,7 @@ impl Step {
     /// The output, if the step is completed.
     pub fn output(&self) -> Option<&Value> {
         match &self.state {
-            StepState::Completed { output } => Some(output),
+            StepState::Completed { output, .. } => Some(output),
             StepState::Pending
             | StepState::Proposed { .. }
             | StepState::Started(_)

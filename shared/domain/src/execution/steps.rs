@@ -71,11 +71,16 @@ pub fn inputs(run: &Run, step: &PlanStep) -> Result<Value, Vec<binding::Unresolv
     binding::resolve(&step.with, |id| run.given_to(step, id))
 }
 
-pub(super) fn next(known: &Known, run: &Run, step: &PlanStep, context: &Context<'_>) -> Next {
-    let Some(state) = run.steps.get(&step.id) else {
-        return Next::Idle;
-    };
-    if let Some(event) = reported_end(known, run, step, context) {
+pub(super) fn next(
+    known: &Known,
+    run: &Run,
+    step: &PlanStep,
+    state: &Step,
+    context: &Context<'_>,
+) -> Next {
+    if state.report.is_some()
+        && let Some(event) = reported_end(known, run, step, context)
+    {
         return if matches!(event, Event::StepFailed(_)) {
             Next::Failed(event)
         } else {
@@ -324,7 +329,7 @@ fn started(
 }
 
 /// Returns how a step's skill runs, if the skill is known.
-pub(super) fn entry_point<'a>(
+fn entry_point<'a>(
     known: &Known,
     step: &PlanStep,
     catalogue: &'a Catalogue,
@@ -401,8 +406,9 @@ fn awaited<'a>(known: &'a Known, run: &Run, step: &PlanStep) -> Option<&'a Execu
     known.signals.get(&name).map(AsRef::as_ref)
 }
 
-fn is_nobodys(known: &Known, step: &PlanStep, catalogue: &Catalogue) -> bool {
-    entry_point(known, step, catalogue).is_some_and(EntryPoint::ends_by_itself)
+pub(super) fn is_nobodys(known: &Known, step: &PlanStep, catalogue: &Catalogue) -> bool {
+    ends_by_itself(step)
+        && entry_point(known, step, catalogue).is_some_and(EntryPoint::ends_by_itself)
 }
 
 fn under_way(

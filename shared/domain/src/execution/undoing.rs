@@ -93,7 +93,7 @@ pub(super) fn next(
     if run.steps.get(&undoing.id)?.output().is_some() {
         return Some(vec![compensated(known, run, undone, stop, context)]);
     }
-    let events = match steps::next(known, run, undoing, context) {
+    let events = match steps::next(known, run, undoing, run.steps.get(&undoing.id)?, context) {
         Next::Idle => Vec::new(),
         Next::GoesOn(event) | Next::Failed(event) | Next::Over(event) => vec![event],
         Next::Held(hold) => {

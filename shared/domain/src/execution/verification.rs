@@ -87,6 +87,7 @@ pub fn question(state: &Execution) -> Question<'_> {
                         version,
                         inputs,
                         inputs_digest,
+                        ..
                     } => Some(Proposed {
                         run,
                         step: id,

@@ -13,7 +13,7 @@ use super::{
     step::{Step, StepState},
     steps,
 };
-use crate::catalogue::{Catalogue, EntryPoint};
+use crate::catalogue::Catalogue;
 
 /// An instant that a state waits for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -128,10 +128,8 @@ pub fn of_executor(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
 /// [`left_to_others`].
 fn of_run(known: &Known, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
     let mut waits = Vec::new();
-    let steps = run.judged.compiled.plan.steps.iter();
-    let steps = steps.filter_map(|step| Some((step, run.steps.get(&step.id)?)));
     let is_paused = run.paused && known.stop.is_none();
-    for (plan_step, step) in steps.filter(|(_, step)| known.moves(step)) {
+    for (plan_step, step) in run.each_step().filter(|(_, step)| known.moves(step)) {
         if let Some(block) = step.open_block() {
             waits.push(Wait {
                 due: block.opened.expires_at,
@@ -148,10 +146,7 @@ fn of_run(known: &Known, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
                 due: *expires_at,
                 kind: WaitKind::Accepted(plan_step.id.clone()),
             }),
-            StepState::Started(attempt)
-                if steps::entry_point(known, plan_step, catalogue)
-                    .is_some_and(EntryPoint::ends_by_itself) =>
-            {
+            StepState::Started(attempt) if steps::is_nobodys(known, plan_step, catalogue) => {
                 waits.push(Wait {
                     due: steps::wait_over(run, plan_step, attempt),
                     kind: WaitKind::Elapsed(plan_step.id.clone()),
@@ -227,11 +222,9 @@ pub fn left_to_others(state: &Execution, owner: Incarnation) -> Vec<Left> {
     let Some(run) = state.known().and_then(Known::run) else {
         return Vec::new();
     };
-    let steps = run.judged.compiled.plan.steps.iter();
-    steps
-        .filter(|step| !steps::ends_by_itself(step))
-        .filter_map(|step| {
-            let attempt = run.steps.get(&step.id)?.attempt()?;
+    run.each_step()
+        .filter_map(|(step, state)| {
+            let attempt = state.attempt().filter(|_| !steps::ends_by_itself(step))?;
             let due = attempt.timeout_at.plus_ms(OWNER_LATE_MS);
             (attempt.owner != owner).then(|| Left {
                 step: step.id.clone(),

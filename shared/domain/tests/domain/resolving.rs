@@ -340,7 +340,7 @@ fn a_late_result_is_refused() {
         .when_woken(1)
         .when(super::kit::succeeded("pay", 1))
         .then_refused("AlreadyEnded");
-    let StepState::Completed { output } = &world.step("pay").state else {
+    let StepState::Completed { output, .. } = &world.step("pay").state else {
         panic!("it stays completed");
     };
     assert_eq!(**output, json!({ "value": 7 }));

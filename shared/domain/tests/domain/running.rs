@@ -198,7 +198,7 @@ fn a_wait_that_came_due_while_everything_was_down_goes_on_once() {
         .then(["a completed #1", "b started #1"])
         .again()
         .then_nothing();
-    let StepState::Completed { output } = &world.step("a").state else {
+    let StepState::Completed { output, .. } = &world.step("a").state else {
         panic!("{:?}", world.step("a"));
     };
     assert_eq!(**output, json!({ "waitedMs": MINUTE }));

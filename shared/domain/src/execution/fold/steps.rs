@@ -26,10 +26,13 @@ use contracts::{
 };
 
 use super::legal::{Fold, last_run, running};
-use crate::execution::{
-    state::{Known, Run, Stage, Stop},
-    step::{Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState},
-    steps::{leave, missed, ready},
+use crate::{
+    binding::weight,
+    execution::{
+        state::{Known, Run, Stage, Stop},
+        step::{Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState},
+        steps::{leave, missed, ready},
+    },
 };
 
 fn step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
@@ -94,6 +97,7 @@ pub(super) fn proposed(known: &mut Known, version: u64, event: &StepProposed) ->
             step.state = StepState::Proposed {
                 version,
                 inputs: Arc::new(event.inputs.clone()),
+                weight: weight(&event.inputs),
                 inputs_digest: event.inputs_digest,
             };
             Ok(())
@@ -332,8 +336,10 @@ pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
     match event.resolution {
         Resolution::Done => {
             step.over_at = version;
+            let output = Arc::new(event.output.clone().unwrap_or_default());
             step.state = StepState::Completed {
-                output: Arc::new(event.output.clone().unwrap_or_default()),
+                weight: weight(&output),
+                output,
             };
             step.doubts.clear();
             step.report = None;
@@ -425,6 +431,7 @@ pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
             let at = reported.map_or(event.completed_at, |report| report.reported_at);
             step.state = StepState::Completed {
                 output: Arc::new(event.output.clone()),
+                weight: weight(&event.output),
             };
             step.doubts.clear();
             step.failure = None;
