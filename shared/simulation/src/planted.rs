@@ -46,5 +46,5 @@ pub const HUNTS: [Hunt; Bug::ALL.len()] = [
     hunt(Bug::UnguardedTotal, 600),
     hunt(Bug::ItemDoubled, 200),
     hunt(Bug::ScheduledTwice, 3000),
-    hunt(Bug::DeputyAnyTime, 500),
+    hunt(Bug::DeputyAnyTime, 1500),
 ];
