@@ -87,7 +87,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The destination {{ $labels.destination }} takes no notices"
-          action: "`controlplane notice list` says why. What is for it is kept for a day and sent again; meanwhile `controlplane approvals` shows what waits."
+          action: "`controlplane notice list` says why. Its notices are kept for at least a day and sent again; meanwhile `controlplane approvals` shows what waits."
 
       - alert: ControlPlaneBehind
         expr: sum by (service, consumer) (max by (service, consumer, stream) (control_plane_consumer_pending)) > 5000

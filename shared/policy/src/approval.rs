@@ -15,6 +15,10 @@ pub const APPROVE_GRANT: &str = "execution.approve";
 /// The time that a step waits for votes if no policy sets one: one working day and a night.
 pub const EXPIRES_AFTER_MS: u64 = 24 * 60 * 60 * 1000;
 
+/// The most periods of deputies in one rule. Overlapping periods multiply with each policy, and every verdict
+/// repeats them.
+const DEPUTIES_MAX: usize = 256;
+
 /// The deciding policies ask for an approval that nobody can give.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Impossible {
@@ -26,6 +30,10 @@ pub enum Impossible {
         "{quorum} approvals are needed, but only {named} of the named approvers may vote, the requester not counted"
     )]
     TooFew { quorum: u32, named: usize },
+    #[error(
+        "the deciding policies give deputies more than {DEPUTIES_MAX} periods; name a grant, or join periods"
+    )]
+    TooManyDeputies,
 }
 
 /// The approval rule that holds if no policy sets another.
@@ -58,15 +66,22 @@ pub(crate) fn strictest<'a>(
                 None => own,
                 Some(before) => common(&before, &own),
             });
+            if voters
+                .iter()
+                .flatten()
+                .filter(|it| !is_approver(it))
+                .count()
+                > DEPUTIES_MAX
+            {
+                return Err(Impossible::TooManyDeputies);
+            }
         }
         if let Some(ms) = said.expires_after_ms {
             expires_after_ms = Some(expires_after_ms.map_or(ms, |before| before.min(ms)));
         }
     }
     if let Some(mut voters) = voters {
-        let always = voters
-            .iter()
-            .filter(|it| **it == Deputy::always(it.who.clone()));
+        let always = voters.iter().filter(|it| is_approver(it));
         rule.eligible = always.map(|it| it.who.clone()).collect();
         voters.retain(|it| !rule.eligible.contains(&it.who));
         rule.deputies = voters;
@@ -90,6 +105,10 @@ pub(crate) fn strictest<'a>(
         });
     }
     Ok(rule)
+}
+
+fn is_approver(voter: &Deputy) -> bool {
+    *voter == Deputy::always(voter.who.clone())
 }
 
 /// The voters whom both sets accept, each for the time in which both do.

@@ -4,7 +4,7 @@
 //! fsyncs beside that of the log. The copy only serves to finish a half-written batch after a crash. Such a batch
 //! was not acknowledged, and the log never relies on atomicity. So the folder can be a link into memory.
 //!
-//! Without the link, or if the memory is gone or full, appends are slower and just as safe.
+//! Appends are slower and just as safe without the link, or if the memory is gone or full.
 
 use std::{
     fs::{self, File, Permissions},

@@ -129,3 +129,22 @@ fn deputies_without_clear_bounds_are_refused() {
         ["APPROVERS_MISSING"]
     );
 }
+
+#[test]
+fn periods_that_multiply_beyond_the_limit_block() {
+    let list = |item: fn(u32) -> String| (10..27).map(item).collect::<Vec<_>>().join(", ");
+    let periods = list(|day| format!("grant:leads until 2026-08-{day}T00:00:00Z"));
+    let shares = list(|share| format!("grant:leads after {share}%"));
+    let rest = r#"@approvers("grant:finance") permit (principal, action == Action::"runAssisted", resource);"#;
+    check_policies(
+        &format!(r#"@id("a") @deputies("{periods}") {rest} @id("b") @escalate("{shares}") {rest}"#),
+        &[("a", "notes/add", json!({}))],
+        expect![[r#"
+            blocked low
+              a: blocked low by a, b
+                policy `a` permits it
+                policy `b` permits it
+                the deciding policies give deputies more than 256 periods; name a grant, or join periods
+        "#]],
+    );
+}
