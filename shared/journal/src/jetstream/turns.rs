@@ -4,7 +4,10 @@ use async_nats::Subscriber;
 use async_trait::async_trait;
 use futures::StreamExt as _;
 
-use super::link::Link;
+use super::{
+    call::{READ_PATIENCE, patiently},
+    link::Link,
+};
 use crate::{
     Unavailable,
     turn::{TURNS_ROOT, Turn, Turns},
@@ -19,6 +22,9 @@ pub(super) async fn listen(link: &Link) -> Result<Box<dyn Turns>, Unavailable> {
     let subject = format!("{TURNS_ROOT}.>");
     let subscriber = link.client.subscribe(subject).await;
     let subscriber = subscriber.map_err(|error| Unavailable::new("hear of turns", error))?;
+    // The subscription is only queued so far, and would miss a turn that is announced right after this call.
+    let flushed = patiently(READ_PATIENCE, || link.flush()).await;
+    flushed.map_err(|error| Unavailable::new("hear of turns", error))?;
     Ok(Box::new(TurnListener(subscriber)))
 }
 

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use contracts::{event::Service, ids::Incarnation, subject::AggregateId, time::Timestamp};
+use contracts::{
+    event::Service, ids::Incarnation, position::StreamId, subject::AggregateId, time::Timestamp,
+};
 use journal::{
     delivery::{ConsumerSpec, Deliveries, Delivery, Message},
     timer::Timer,
@@ -128,7 +130,7 @@ pub async fn executions_are_found_by_the_timers_that_they_wait_for(world: &World
     // The key is of this test alone, and the broker may be shared.
     let key = format!("hold {waits}");
     for armed in [
-        timer(&soon_over, &key, 3, now, 500),
+        timer(&soon_over, &key, 3, now, 600_000),
         timer(&waits, &key, 3, now, 600_000),
         timer(&other, "another", 3, now, 600_000),
     ] {
@@ -143,9 +145,17 @@ pub async fn executions_are_found_by_the_timers_that_they_wait_for(world: &World
     let elsewhere = "elsewhere".parse().unwrap();
     let found = journal.armed(Service::Executor, &elsewhere, &key).await;
     assert_eq!(found.unwrap(), []);
-    world.pass(Duration::from_millis(500));
+    let due = timer(&soon_over, &key, 3, now, 0);
+    journal.arm(&due).await.unwrap();
     let (_, delivery) = soon(next_timer(&mut deliveries, &soon_over)).await;
     delivery.handle.ack().await.unwrap();
+    // The broker removes a timer only after it has fired.
+    soon(async {
+        while armed().await.contains(&soon_over) {
+            tokio::task::yield_now().await;
+        }
+    })
+    .await;
     assert_eq!(armed().await, [waits.clone()].into());
 }
 
@@ -243,9 +253,26 @@ pub async fn a_turn_is_heard_by_all_who_listen(world: &World) {
         ..wanted.clone()
     };
     one.tell_turn(&wanted).await.unwrap();
+    for listener in &mut listeners {
+        // In a cluster, the other servers learn of a new listener a little later.
+        let repeated = async {
+            while matches!(world, World::Three { .. }) {
+                one.last_sequence(StreamId::Catalogue).await.unwrap();
+                one.tell_turn(&wanted).await.unwrap();
+            }
+            std::future::pending().await
+        };
+        tokio::select! {
+            heard = soon(listener.next()) => assert_eq!(heard, wanted),
+            () = repeated => {}
+        }
+    }
     one.tell_turn(&over).await.unwrap();
     for listener in &mut listeners {
-        assert_eq!(soon(listener.next()).await, wanted);
-        assert_eq!(soon(listener.next()).await, over);
+        let mut heard = soon(listener.next()).await;
+        while heard == wanted && matches!(world, World::Three { .. }) {
+            heard = soon(listener.next()).await;
+        }
+        assert_eq!(heard, over);
     }
 }
