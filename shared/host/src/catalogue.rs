@@ -158,10 +158,10 @@ pub async fn fold_to(
         let after = catalogue.sequence();
         let entries = journal.read(StreamId::Catalogue, after, BATCH).await?;
         if entries.is_empty() {
-            // The replica is behind its leader. No decision is made on a catalogue that cannot be confirmed.
+            // The log was cut back meanwhile. No decision is made on a catalogue that cannot be confirmed.
             return Err(Unavailable::new(
                 "read the catalogue up to its leader's last sequence",
-                "a replica lags behind",
+                "the stream ends before that sequence",
             )
             .into());
         }

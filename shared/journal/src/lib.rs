@@ -158,7 +158,8 @@ pub trait Journal: Send + Sync {
     /// The last sequence of a stream, according to its leader.
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable>;
 
-    /// Reads up to `max_events` events after a sequence, in order. The result may lag behind the leader.
+    /// Reads up to `max_events` events after a sequence, in order. The result may end early if a replica
+    /// lags, but it is empty only if the leader has no such event.
     async fn read(
         &self,
         stream: StreamId,

@@ -399,7 +399,8 @@ impl Journal for MemoryJournal {
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
         let state = self.shared.lock();
-        let end = state.visible_end(stream, Read::Nearest);
+        // The leader supplies the first event if the replica lacks it.
+        let end = state.visible_end(stream, Read::Nearest).max(after + 1);
         Ok(state
             .after(stream, after)
             .take_while(|(sequence, _)| *sequence <= end)

@@ -31,6 +31,8 @@ mod faults;
 mod following;
 #[path = "journal_it/grouping.rs"]
 mod grouping;
+#[path = "journal_it/lagging.rs"]
+mod lagging;
 #[path = "journal_it/links.rs"]
 mod links;
 #[path = "journal_it/permitted.rs"]

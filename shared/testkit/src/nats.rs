@@ -7,13 +7,14 @@ use std::{
     path::{Path, PathBuf},
     process::Command,
     sync::OnceLock,
+    time::Duration,
 };
 
 use futures::future::join_all;
 use tempfile::TempDir;
 use tokio::net::TcpSocket;
 
-use crate::process::Process;
+use crate::{process::Process, relay::Relay};
 
 /// The first version that supports everything under test. Older versions have no groups of appends, or
 /// support them only in part.
@@ -122,6 +123,7 @@ pub struct Cluster {
     pub servers: Vec<NatsServer>,
     /// The ports that the servers use among themselves.
     _routes: Vec<Port>,
+    _relays: Vec<Relay>,
 }
 
 impl Cluster {
@@ -131,19 +133,42 @@ impl Cluster {
 
     /// Like [`Self::start`]. With `sync_always`, every message is synced to disk before it is acknowledged.
     pub async fn start_with(size: usize, sync_always: bool) -> Self {
+        let ports = (0..size).map(|_| Port::free()).collect();
+        Self::launch(ports, Vec::new(), sync_always).await
+    }
+
+    /// Like [`Self::start`], but followers learn of each commit `lag` later than its writer does. A read from
+    /// a follower then misses what was just acknowledged, which otherwise happens only on a busy machine.
+    pub async fn start_lagging(size: usize, lag: Duration) -> Self {
+        /// How the log entries of a Raft leader begin. They have a connection apart from clients' messages.
+        const ENTRIES: &str = "RMSG $NRG.AE.";
         let ports: Vec<_> = (0..size).map(|_| Port::free()).collect();
-        let routes: Vec<_> = ports
-            .iter()
-            .map(|port| format!("\"nats-route://127.0.0.1:{}\"", port.number))
-            .collect();
+        let mut relays = Vec::new();
+        for port in &ports {
+            let relay = Relay::to(&format!("127.0.0.1:{}", port.number)).await;
+            relay.delay_only(ENTRIES, lag);
+            relays.push(relay);
+        }
+        Self::launch(ports, relays, false).await
+    }
+
+    /// Starts a server for each port. The others reach it through its relay, if it has one.
+    async fn launch(ports: Vec<Port>, relays: Vec<Relay>, sync_always: bool) -> Self {
+        let address = |index: usize, port: &Port| {
+            let number = relays.get(index).map_or(port.number, Relay::port);
+            format!("127.0.0.1:{number}")
+        };
+        let route = |(index, port)| format!("\"nats-route://{}\"", address(index, port));
+        let routes: Vec<_> = ports.iter().enumerate().map(route).collect();
         let routes = routes.join(", ");
         let starting = ports.iter().enumerate().map(|(index, port)| {
             let name = format!("nats-{index}");
             let config = format!(
                 "server_name: {name}\n{}\
-                 cluster {{ name: test, listen: \"127.0.0.1:{}\", routes: [{routes}] }}\n",
+                 cluster {{ name: test, listen: \"127.0.0.1:{}\", advertise: \"{}\", routes: [{routes}] }}\n",
                 jetstream(sync_always),
-                port.number
+                port.number,
+                address(index, port)
             );
             NatsServer::launch(name, temporary(), config)
         });
@@ -155,6 +180,7 @@ impl Cluster {
         Self {
             servers,
             _routes: ports,
+            _relays: relays,
         }
     }
 

@@ -34,6 +34,8 @@ pub struct Relay {
 #[derive(Clone, Copy, Default)]
 struct Wire {
     delay: Duration,
+    /// Only writes that begin with this text are delayed.
+    delayed: &'static str,
     is_silent: bool,
     /// The number of times the connections were cut.
     breaks: u64,
@@ -76,6 +78,10 @@ impl Relay {
         }
     }
 
+    pub fn port(&self) -> u16 {
+        self.address.port()
+    }
+
     pub fn url(&self) -> String {
         format!("nats://{}", self.address)
     }
@@ -87,7 +93,13 @@ impl Relay {
 
     /// Delays all bytes sent from now on, in each direction.
     pub fn delay(&self, each_way: Duration) {
-        self.wire.send_modify(|wire| wire.delay = each_way);
+        self.delay_only("", each_way);
+    }
+
+    /// Delays the writes that begin with `prefix`. Later bytes of the same connection wait behind them.
+    pub fn delay_only(&self, prefix: &'static str, each_way: Duration) {
+        self.wire
+            .send_modify(|wire| (wire.delayed, wire.delay) = (prefix, each_way));
     }
 
     /// Stops all traffic without closing a connection. New connections get no answer.
@@ -126,12 +138,14 @@ async fn carry(near: TcpStream, target: SocketAddr, mut wire: watch::Receiver<Wi
 /// Forwards bytes in one direction until the connection ends.
 async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut wire: watch::Receiver<Wire>) {
     let (take, mut chunks) = mpsc::unbounded_channel();
-    let delay = wire.clone();
+    let settings = wire.clone();
     let reading = async move {
         let mut buffer = vec![0; CHUNK_BYTES];
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
-            let due = Instant::now() + delay.borrow().delay;
-            let chunk = buffer.iter().take(length).copied().collect::<Vec<u8>>();
+            let chunk = buffer.split_at(length).0.to_vec();
+            let Wire { delay, delayed, .. } = *settings.borrow();
+            let is_delayed = chunk.starts_with(delayed.as_bytes());
+            let due = is_delayed.then(|| Instant::now() + delay);
             if take.send((due, chunk)).is_err() {
                 return;
             }
@@ -139,7 +153,9 @@ async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut wire: watch::
     };
     let writing = async move {
         while let Some((due, chunk)) = chunks.recv().await {
-            sleep_until(due).await;
+            if let Some(due) = due {
+                sleep_until(due).await;
+            }
             let passes = wire.wait_for(|wire| !wire.is_silent).await.is_ok();
             if !passes || to.write_all(&chunk).await.is_err() {
                 return;

@@ -150,7 +150,7 @@ impl JetStreamJournal {
         }
     }
 
-    /// The live events after a sequence, in order.
+    /// The live events after a sequence, in order. Only the leader can say that there are none.
     pub(super) async fn read_live(
         &self,
         stream: StreamId,
@@ -164,11 +164,16 @@ impl JetStreamJournal {
             "max_bytes": READ_BYTES_MAX,
         });
         let answer = patiently(READ_PATIENCE, || self.direct(&name, request.clone())).await;
-        match answer {
-            Ok(Batch::Messages { messages, .. }) => Ok(messages),
-            Ok(Batch::TooMany) => Ok(Vec::new()),
-            Err(error) => Err(Unavailable::new(format!("read `{name}`"), error)),
+        let unavailable = |error| Unavailable::new(format!("read `{name}`"), error);
+        if let Batch::Messages { messages, .. } = answer.map_err(unavailable)?
+            && !messages.is_empty()
+        {
+            return Ok(messages);
         }
+        // With a filter the leader skips purged sequences, as a replica does.
+        let request = json!({ "seq": after + 1, "next_by_subj": ">" });
+        let next = patiently(READ_PATIENCE, || self.leader_message(&name, &request)).await;
+        Ok(Vec::from_iter(next.map_err(unavailable)?))
     }
 
     /// The last message that matches a filter, according to the leader.

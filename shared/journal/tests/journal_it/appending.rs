@@ -180,10 +180,11 @@ pub async fn an_aggregate_of_2000_events_loads(world: &World) {
     for read in [Read::Nearest, Read::Confirmed] {
         let stored = journal.load(&aggregate, read).await.unwrap();
         let positions: Vec<Position> = stored.into_iter().map(|(position, _)| position).collect();
-        if read == Read::Confirmed {
-            assert_eq!(positions, written);
+        if read == Read::Nearest && matches!(world, World::Three { .. }) {
+            // A replica may lag by any number of events.
+            assert!(written.starts_with(&positions));
         } else {
-            assert!(positions.len() >= 1900);
+            assert_eq!(positions, written);
         }
     }
     let (position, head) = journal.head(&aggregate).await.unwrap().unwrap();

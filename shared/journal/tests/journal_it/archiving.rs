@@ -84,7 +84,8 @@ pub async fn an_aggregate_loads_whole_wherever_the_boundary_is(world: &World) {
         );
         // A replica may lag, but its events are always in order.
         let near = loaded(&*journal, &aggregate, Read::Nearest).await;
-        assert!(positions.starts_with(&near) && near.len() >= archived);
+        assert!(positions.starts_with(&near));
+        assert!(near == positions || matches!(world, World::Three { .. }));
         let (position, head) = journal.head(&aggregate).await.unwrap().unwrap();
         assert_eq!((position, head.version), (positions[4], 5));
         assert!(journal.exists(&aggregate).await.unwrap());
@@ -144,7 +145,7 @@ pub async fn reading_goes_through_both_tiers_and_leaves_nothing_out(world: &Worl
         let (mut after, mut seen) = (0, Vec::new());
         while after < end {
             let entries = journal.read(stream, after, batch).await.unwrap();
-            assert!(entries.len() <= batch);
+            assert!((1..=batch).contains(&entries.len()));
             for entry in entries {
                 assert!(entry.stored_at.is_some());
                 after = entry.position.sequence;

@@ -41,7 +41,7 @@ pub async fn reading_goes_on_from_a_position(world: &World) {
     let mut read = Vec::new();
     while read.len() < 25 {
         let page = journal.read(stream, after, 10).await.unwrap();
-        assert!(page.len() <= 10);
+        assert!((1..=10).contains(&page.len()));
         after = page.last().map_or(after, |entry| entry.position.sequence);
         read.extend(page);
     }
@@ -69,13 +69,7 @@ pub async fn what_is_read_and_followed_says_when_the_broker_stored_it(world: &Wo
     for envelope in history(&aggregate, 3) {
         let before = world.now();
         journal.append(&envelope).await.unwrap();
-        // The replica that answers may lag.
-        let read = loop {
-            let read = journal.read(stream, after, 1).await.unwrap();
-            if let Some(entry) = read.into_iter().next() {
-                break entry;
-            }
-        };
+        let read = journal.read(stream, after, 1).await.unwrap().remove(0);
         let stored_at = read.stored_at.unwrap();
         assert!(before.since_ms(stored_at) <= PRECISION_MS, "{stored_at}");
         assert!(

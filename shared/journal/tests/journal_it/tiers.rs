@@ -84,8 +84,9 @@ async fn what_is_live_is_read_without_asking_the_archive() {
             leader, // head
             direct,
             leader, // page after the head
+            direct, // read by sequence
             direct,
-            direct, // both reads by sequence
+            leader, // read at the end
             "$JS.API.STREAM.INFO.CONTROL_PLANE_00",
         ]
     );

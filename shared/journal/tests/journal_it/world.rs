@@ -59,16 +59,22 @@ impl World {
     }
 
     pub async fn three_servers(streams: u8) -> Self {
-        Self::three(streams, Durability::Process).await
+        Self::three(Cluster::start(3).await, streams, Durability::Process).await
+    }
+
+    /// Three servers whose followers are always `lag` behind their leaders.
+    pub async fn three_servers_that_lag(streams: u8, lag: Duration) -> Self {
+        let cluster = Cluster::start_lagging(3, lag).await;
+        Self::three(cluster, streams, Durability::Process).await
     }
 
     /// Like [`Self::one_server_that_fsyncs`], on three servers.
     pub async fn three_servers_that_fsync(streams: u8) -> Self {
-        Self::three(streams, Durability::Disk).await
+        let cluster = Cluster::start_with(3, true).await;
+        Self::three(cluster, streams, Durability::Disk).await
     }
 
-    async fn three(streams: u8, durability: Durability) -> Self {
-        let cluster = Cluster::start_with(3, durability == Durability::Disk).await;
+    async fn three(cluster: Cluster, streams: u8, durability: Durability) -> Self {
         make_streams(&cluster.url(), streams, 3).await;
         Self::Three {
             cluster,

@@ -1,0 +1,58 @@
+//! Reading from a replica that lags behind its leader.
+
+use std::time::Duration;
+
+use journal::{Journal, history::Read};
+
+use crate::{
+    samples::{execution, history},
+    world::{World, connect, soon},
+};
+
+/// Appends an event and reads it back at once. Returns true if the replica lacked it meanwhile.
+async fn read_back(journal: &dyn Journal) -> bool {
+    let aggregate = execution();
+    let envelope = history(&aggregate, 1).remove(0);
+    let at = journal.append(&envelope).await.unwrap();
+    let read = journal.read(at.stream, at.sequence - 1, 10);
+    let (read, near) = tokio::join!(read, journal.load(&aggregate, Read::Nearest));
+    let read = read.unwrap();
+    assert_eq!(read.len(), 1);
+    assert_eq!(read[0].position, at);
+    assert_eq!(read[0].raw.envelope().unwrap(), envelope);
+    assert!(read[0].stored_at.is_some());
+    let beyond = journal.read(at.stream, at.sequence, 10).await.unwrap();
+    assert!(beyond.is_empty());
+    near.unwrap().is_empty()
+}
+
+#[tokio::test]
+async fn a_stored_event_is_read_before_the_replica_has_it_in_memory() {
+    let World::Memory(memory) = World::memory(1) else {
+        panic!("not in memory");
+    };
+    memory.lag(5);
+    assert!(read_back(&memory).await);
+}
+
+#[tokio::test]
+async fn a_stored_event_is_read_before_the_replica_has_it_on_three_servers() {
+    let world = World::three_servers_that_lag(1, Duration::from_millis(50)).await;
+    let World::Three { cluster, count, .. } = &world else {
+        panic!("not three servers");
+    };
+    let mut journals = Vec::new();
+    for server in &cluster.servers {
+        journals.push(connect(&server.url(), *count).await);
+    }
+    // The leader never lags, and followers begin to answer reads only after a while.
+    let mut lagged = 0;
+    soon(async {
+        while lagged < 5 {
+            for journal in &journals {
+                lagged += u32::from(read_back(journal.as_ref()).await);
+            }
+        }
+    })
+    .await;
+}
