@@ -137,6 +137,38 @@ async fn what_is_on_record_is_judged_again_by_a_bundle_that_decides_nothing() {
     projector.stop().await;
 }
 
+#[tokio::test]
+async fn more_time_for_a_deputy_is_looser_and_less_is_stricter() {
+    const ACTIVE: &str = r#"@id("team") @approvers("grant:team") @expires("8h")
+        @deputies("grant:audit from 2030-08-05T00:00:00Z until 2030-08-15T00:00:00Z")
+        @escalate("grant:leads after 50%")
+        permit (principal, action == Action::"runAssisted", resource);"#;
+    let world = World::new();
+    world.story.activate(&only("team.cedar", ACTIVE)).await;
+    world.story.submitted(Mode::Observe, &echo()).await;
+    let end = world.story.end().await;
+    let projector = world.projector().await;
+    let caller = projector.caller(READER);
+    for (old, new, change) in [
+        ("08-05", "08-01", "looser"),
+        ("08-05", "08-10", "stricter"),
+        ("08-15", "08-20", "looser"),
+        ("08-15", "08-10", "stricter"),
+        ("from 2030-08-05T00:00:00Z ", "", "looser"),
+        ("grant:audit", "grant:sales", "looser"),
+        ("50%", "25%", "looser"),
+        ("50%", "75%", "stricter"),
+        // The leads may then vote after two hours instead of four.
+        ("8h", "4h", "looser"),
+        (r#"@escalate("grant:leads after 50%")"#, "", "stricter"),
+    ] {
+        let bundle = only("team.cedar", &ACTIVE.replace(old, new));
+        let told = simulated(&caller, &json!({ "bundle": bundle, "atLeast": end })).await;
+        assert_eq!(told["changed"][0]["change"], change, "{old} to {new}");
+    }
+    projector.stop().await;
+}
+
 /// A limit depends on all that happened before, whichever page an execution is on.
 #[tokio::test]
 async fn a_limit_is_tried_on_everything_that_counted() {

@@ -5,7 +5,7 @@ use std::{cmp::Ordering, collections::BTreeMap, sync::Arc, time::Duration};
 use contracts::{
     bundle::BundleFinding,
     canonical::Digest,
-    facts::{ApprovalRule, FACTS_VERSION, StepFacts, StepVerdict},
+    facts::{ApprovalRule, Deputy, FACTS_VERSION, StepFacts, StepVerdict},
     ids::{ExecutionId, StepId},
     operations::policy::{
         Change, ChangedStep, ChangedVerdict, NotJudged, Ruling, SimulateInput, SimulateOutput,
@@ -266,14 +266,25 @@ fn change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
 
 /// Returns true if every approval that suffices now would also have sufficed before.
 fn is_as_strict(now: &ApprovalRule, was: &ApprovalRule) -> bool {
+    // A share of a shorter time has passed sooner.
+    let wait = |deputy: &Deputy, rule: &ApprovalRule| {
+        let percent = u64::from(deputy.after_percent.unwrap_or(0));
+        rule.expires_after_ms.saturating_mul(percent)
+    };
+    let could_vote = |new: &Deputy| {
+        was.eligible.contains(&new.who)
+            || was.deputies.iter().any(|old| {
+                old.who == new.who
+                    && old.from <= new.from
+                    && old
+                        .until
+                        .is_none_or(|end| new.until.is_some_and(|it| it <= end))
+                    && wait(old, was) <= wait(new, now)
+            })
+    };
     now.quorum >= was.quorum
         && now.eligible.is_subset(&was.eligible)
-        && now.deputies.iter().all(|deputy| {
-            // A share of a shorter time has passed sooner.
-            let is_sooner =
-                deputy.after_percent.is_some() && now.expires_after_ms < was.expires_after_ms;
-            was.eligible.contains(&deputy.who) || (was.deputies.contains(deputy) && !is_sooner)
-        })
+        && now.deputies.iter().all(could_vote)
         && now.expires_after_ms <= was.expires_after_ms
         && now.plan_hash_required >= was.plan_hash_required
 }
