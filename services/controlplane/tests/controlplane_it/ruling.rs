@@ -217,7 +217,7 @@ async fn a_limit_that_is_used_up_asks_a_person() {
     assert_eq!(replayed.code, 0, "{}{}", replayed.out, replayed.err);
 }
 
-fn sample() -> Value {
+pub fn sample() -> Value {
     let digest = format!("sha256:{}", "0".repeat(64));
     json!({
         "schemaVersion": "1.0.0",

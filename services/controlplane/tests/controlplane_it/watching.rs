@@ -275,6 +275,34 @@ fn is_found_in_every_log(world: &World, id: &str, trace: &str) {
     }
 }
 
+/// The alert `ControlPlaneWorkerAway` needs a counter that keeps growing while a step waits.
+#[tokio::test]
+async fn calls_are_counted_for_as_long_as_their_worker_is_away() {
+    let world = World::up().await;
+    let mut manifest = crate::ruling::sample();
+    manifest["metadata"]["actions"]["add"]["effect"] = "read".into();
+    let (plain, signed) = (world.path("skill.json"), world.path("signed.json"));
+    let (plain, signed) = (plain.to_str().unwrap(), signed.to_str().unwrap());
+    std::fs::write(plain, manifest.to_string()).unwrap();
+    world.ask(&["skill", "sign", plain, "--out", signed]);
+    world.ask(&["skill", "install", signed]);
+    let unserved = async || {
+        let all = scraped(&world).await;
+        let name = "control_plane_calls_without_worker_total";
+        let line = all.lines().find(|line| line.starts_with(name)).unwrap();
+        line.rsplit(' ').next().unwrap().parse::<u64>().unwrap()
+    };
+    finished(&world);
+    assert_eq!(unserved().await, 0);
+
+    let draft = HELLO.replace("core.echo/echo", "test.notes/add");
+    world.submit(&["Add a note", "--draft", &draft]);
+    let began = Instant::now();
+    while unserved().await < 2 {
+        assert!(began.elapsed() < PATIENCE, "the calls are not counted");
+    }
+}
+
 /// The metrics of all services.
 async fn scraped(world: &World) -> String {
     let _ = rustls::crypto::ring::default_provider().install_default();

@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use crate::{
-    receivers::{Mood, Receiver},
+    receivers::{Hook, Mood, Receiver},
     told::{Told, webhook},
 };
 
@@ -89,4 +89,23 @@ async fn an_escalated_step_is_told_listed_and_approved_and_no_other() {
         0
     );
     assert_eq!(told.world.type_in(&["replay", "--all"]).code, 0);
+}
+
+#[tokio::test]
+async fn a_notice_is_tried_beyond_a_day_while_its_step_waits() {
+    const TWO_DAYS_MS: u64 = 2 * 24 * 60 * 60 * 1000;
+    let mut desk = Receiver::new(Mood::Fails);
+    let folder = crate::world::directory();
+    let clock = folder.path().join("clock");
+    let variables = [("CONTROL_PLANE_CLOCK_OFFSET_FILE", clock.to_str().unwrap())];
+    let told = Told::up(&json!({ "desk": webhook(&desk) }), &variables).await;
+    activate(&told, &SOON.replace("10s", "168h"));
+    told.asks();
+    let first = desk.next().await;
+    fs::write(&clock, TWO_DAYS_MS.to_string()).unwrap();
+
+    let sent_ms = |hook: &Hook| 1000 * hook.header("webhook-timestamp").parse::<u64>().unwrap();
+    while sent_ms(&desk.next().await) < sent_ms(&first) + TWO_DAYS_MS {}
+    // That try has failed two days after the event, and another one follows.
+    assert_eq!(desk.next().await.id(), first.id());
 }
