@@ -170,7 +170,7 @@ impl JetStreamJournal {
         {
             return Ok(messages);
         }
-        // With a filter the leader skips purged sequences, as a replica does.
+        // The filter makes the leader skip purged sequences, as a replica does.
         let request = json!({ "seq": after + 1, "next_by_subj": ">" });
         let next = patiently(READ_PATIENCE, || self.leader_message(&name, &request)).await;
         Ok(Vec::from_iter(next.map_err(unavailable)?))

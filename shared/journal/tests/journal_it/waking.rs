@@ -242,6 +242,7 @@ pub async fn a_timer_wakes_only_its_service(world: &World) {
 
 pub async fn a_turn_is_heard_by_all_who_listen(world: &World) {
     let (one, other) = (world.journal().await, world.journal().await);
+    let is_cluster = matches!(world, World::Three { .. });
     let mut listeners = [one.turns().await.unwrap(), other.turns().await.unwrap()];
     let wanted = Turn {
         aggregate: execution(),
@@ -256,21 +257,20 @@ pub async fn a_turn_is_heard_by_all_who_listen(world: &World) {
     for listener in &mut listeners {
         // In a cluster, the other servers learn of a new listener a little later.
         let repeated = async {
-            while matches!(world, World::Three { .. }) {
+            loop {
                 one.last_sequence(StreamId::Catalogue).await.unwrap();
                 one.tell_turn(&wanted).await.unwrap();
             }
-            std::future::pending().await
         };
         tokio::select! {
             heard = soon(listener.next()) => assert_eq!(heard, wanted),
-            () = repeated => {}
+            () = repeated, if is_cluster => {}
         }
     }
     one.tell_turn(&over).await.unwrap();
     for listener in &mut listeners {
         let mut heard = soon(listener.next()).await;
-        while heard == wanted && matches!(world, World::Three { .. }) {
+        while heard == wanted && is_cluster {
             heard = soon(listener.next()).await;
         }
         assert_eq!(heard, over);
