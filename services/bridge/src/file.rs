@@ -4,16 +4,21 @@ mod http;
 mod mcp;
 mod remote;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use contracts::ids::{SkillKey, SkillVersion};
+pub use outbound::{
+    Tls,
+    oauth::OAuth,
+    secret::{SecretFile, SecretVariable, Setting},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
     http::{HttpAction, HttpApi, Parameter, Place},
     mcp::{McpAction, McpServer, McpTools, Process},
-    remote::{Remote, SecretFile, SecretVariable, Setting},
+    remote::{Auth, Basic, Remote},
 };
 
 /// What a bridge serves, and how it reaches the tools.
@@ -46,18 +51,17 @@ pub enum Tools {
 /// A bridge file that cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Unusable {
-    #[error("`{file}`, which holds a secret, cannot be read: {source}")]
-    SecretFile {
-        file: PathBuf,
-        source: std::io::Error,
-    },
-    #[error("`{0}`, which holds a secret, is not set")]
-    SecretVariable(String),
-    #[error("the header `{0}` cannot be sent")]
+    #[error(transparent)]
+    Secret(#[from] outbound::secret::SecretError),
+    #[error(
+        "invalid header `{0}`: remove line breaks and control characters from its name and value"
+    )]
     Header(String),
-    #[error("`{0}` is no address: use one that begins with `https://` or `http://`")]
+    #[error("both `auth` and an `Authorization` header are set: remove one")]
+    AuthConflict,
+    #[error("invalid URL `{0}`: use one that starts with `https://` or `http://`")]
     Url(String),
-    #[error("`{0}` leads to a private address: `\"private\": true` permits that")]
+    #[error("`{0}` is a private address: set `\"private\": true` to allow it")]
     Private(String),
     #[error("the command of an MCP server is missing")]
     NoCommand,
@@ -65,8 +69,8 @@ pub enum Unusable {
     Twice(SkillKey, SkillVersion),
     #[error("`{0}` is no method of HTTP")]
     Method(String),
-    #[error("HTTP cannot be set up: {0}")]
-    Client(#[source] reqwest::Error),
+    #[error(transparent)]
+    Client(#[from] outbound::SetupError),
 }
 
 impl BridgeFile {
@@ -78,17 +82,16 @@ impl BridgeFile {
     /// which has the bridge file.
     pub fn placed_in(&mut self, directory: &Path) {
         for skill in &mut self.skills {
-            let settings = match &mut skill.tools {
+            match &mut skill.tools {
                 Tools::Mcp(McpTools { server, .. }) => match server {
-                    McpServer::Http(remote) => &mut remote.headers,
-                    McpServer::Process(process) => &mut process.environment,
+                    McpServer::Http(remote) => remote.resolve_paths(directory),
+                    McpServer::Process(process) => {
+                        for setting in process.environment.values_mut() {
+                            setting.resolve_path(directory);
+                        }
+                    }
                 },
-                Tools::Http(api) => &mut api.server.headers,
-            };
-            for setting in settings.values_mut() {
-                if let Setting::File(secret) = setting {
-                    secret.file = directory.join(&secret.file);
-                }
+                Tools::Http(api) => api.server.resolve_paths(directory),
             }
         }
     }

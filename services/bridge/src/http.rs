@@ -11,7 +11,6 @@ mod request;
 use std::{collections::BTreeMap, time::Duration};
 
 use contracts::ids::ActionName;
-use reqwest::{Client, Url, header::HeaderMap};
 use tokio::time::{Instant, sleep, timeout};
 use worker::{Call, Failure, Reply};
 
@@ -26,23 +25,19 @@ const AGAIN_AFTER_MIN: Duration = Duration::from_secs(1);
 
 /// An HTTP API, and the operations of it that are served.
 pub struct Api {
-    client: Client,
-    url: Url,
-    headers: HeaderMap,
+    connection: remote::Connection,
     actions: BTreeMap<ActionName, HttpAction>,
 }
 
 impl Api {
     pub fn new(api: HttpApi) -> Result<Self, Unusable> {
-        let (client, url) = remote::client(&api.server)?;
+        let connection = remote::Connection::new(&api.server)?;
         for action in api.actions.values() {
             let unknown = || Unusable::Method(action.method.clone());
             request::method(action).ok_or_else(unknown)?;
         }
         Ok(Self {
-            client,
-            url,
-            headers: remote::headers(&api.server.headers)?,
+            connection,
             actions: api.actions,
         })
     }
@@ -57,12 +52,18 @@ impl Api {
         };
         let until = Instant::now() + within;
         loop {
-            let request = match request::of(&self.client, &self.url, &self.headers, action, call) {
+            let credentials = match self.connection.credentials().await {
+                Ok(credentials) => credentials,
+                Err(error) => return Reply::Error(error.failure()),
+            };
+            let (client, url) = (self.connection.client(), self.connection.url());
+            let mut request = match request::of(&client, url, &credentials.headers, action, call) {
                 Ok(request) => request,
                 Err(why) => return Reply::Error(Failure::permanent("INVALID_INPUT", why)),
             };
+            *request.url_mut() = credentials.url(request.url());
             let left = until.saturating_duration_since(Instant::now());
-            let answered = timeout(left, outcome::fetch(&self.client, request)).await;
+            let answered = timeout(left, outcome::fetch(&client, request)).await;
             match outcome::of(answered.ok(), action) {
                 Answered::Reply(reply) => return reply,
                 Answered::Busy {

@@ -1,91 +1,108 @@
-//! HTTP clients for the servers that a bridge file names: at public addresses, and at private ones where
-//! the file says so.
+//! Connections to the HTTP servers in a bridge file.
 
-use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+mod credentials;
 
-use edge::address::{PublicOnly, is_public};
-use reqwest::{
-    Client, Url,
-    header::{HeaderMap, HeaderName, HeaderValue},
-    redirect,
-};
+use std::sync::Arc;
 
-use crate::file::{Remote, Setting, Unusable};
+use edge::watched::Watched;
+pub use outbound::Secrets;
+use outbound::{Options, SetupError};
+use reqwest::{Client, Url};
 
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+use self::credentials::Source;
+pub use self::credentials::{Credentials, CredentialsError};
+use crate::file::{Remote, Unusable};
 
-/// A client for one server. It follows no redirect: the server at the other end might be anyone's.
-pub fn client(remote: &Remote) -> Result<(Client, Url), Unusable> {
-    let not_one = || Unusable::Url(remote.url.clone());
-    let url = Url::parse(&remote.url).map_err(|_| not_one())?;
-    if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
-        return Err(not_one());
-    }
-    let mut builder = Client::builder()
-        .connect_timeout(CONNECT_WITHIN)
-        .redirect(redirect::Policy::none())
-        .no_proxy();
-    if !remote.private {
-        // An address that is written as such is never resolved.
-        let host = url.host_str().unwrap_or_default();
-        let host = host.trim_start_matches('[').trim_end_matches(']');
-        if host.parse::<IpAddr>().is_ok_and(|it| !is_public(it)) {
-            return Err(Unusable::Private(remote.url.clone()));
-        }
-        builder = builder.dns_resolver(PublicOnly);
-    }
-    let client = builder.build().map_err(Unusable::Client)?;
-    Ok((client, url))
+/// A server, its HTTP client and its credentials. Clones share the connection pool and the token cache.
+#[derive(Clone)]
+pub struct Connection {
+    server: Arc<Server>,
+    source: Arc<Source>,
 }
 
-/// The headers that a server's settings name.
-pub fn headers(settings: &BTreeMap<String, Setting>) -> Result<HeaderMap, Unusable> {
-    let mut headers = HeaderMap::new();
-    for (name, setting) in settings {
-        let unfit = || Unusable::Header(name.clone());
-        let mut value = HeaderValue::from_str(&setting.resolved()?).map_err(|_| unfit())?;
-        value.set_sensitive(true);
-        headers.insert(name.parse::<HeaderName>().map_err(|_| unfit())?, value);
-    }
-    Ok(headers)
+/// A URL and a client for its origin. The client is rebuilt when a certificate file changes.
+struct Server {
+    url: Url,
+    options: Options,
+    client: Watched<Client>,
 }
 
-/// An error and its causes, without the address: its query may hold what nobody should read.
-pub fn reason(error: &reqwest::Error) -> String {
-    let mut told = Vec::new();
-    let mut cause = std::error::Error::source(error);
-    while let Some(error) = cause {
-        told.push(error.to_string());
-        cause = error.source();
-    }
-    if told.is_empty() {
-        "the connection broke off".to_owned()
-    } else {
-        told.join(": ")
-    }
-}
-
-#[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_address_is_refused_before_anything_connects() {
-        crate::encrypted();
-        let remote = |url: &str, private| Remote {
-            url: url.to_owned(),
-            headers: BTreeMap::new(),
-            private,
+impl Connection {
+    /// Validates the settings and checks that the secrets are readable. It sends no request.
+    pub fn new(remote: &Remote) -> Result<Self, Unusable> {
+        let options = Options {
+            private: remote.private,
+            tls: remote.tls.clone(),
+            ..Options::default()
         };
-        for url in ["http://127.0.0.1:1/", "http://[::1]/", "http://2130706433/"] {
-            let refused = client(&remote(url, false)).unwrap_err();
-            assert!(matches!(refused, Unusable::Private(_)), "{url}: {refused}");
-            assert!(client(&remote(url, true)).is_ok(), "{url}");
-        }
-        for url in ["file:///etc/passwd", "example.org", "ftp://example.org"] {
-            let refused = client(&remote(url, true)).unwrap_err();
-            assert!(matches!(refused, Unusable::Url(_)), "{url}: {refused}");
-        }
+        Ok(Self {
+            server: Arc::new(Server::new(&remote.url, &options)?),
+            source: Arc::new(Source::new(remote, &options)?),
+        })
     }
+
+    /// A connection to another URL with the same credentials, certificates and private-address setting.
+    pub fn at(&self, url: &str) -> Result<Self, Unusable> {
+        Ok(Self {
+            server: Arc::new(Server::new(url, &self.server.options)?),
+            source: Arc::clone(&self.source),
+        })
+    }
+
+    /// The client for the origin of [`Self::url`]. It follows no redirects and has no request timeout.
+    pub fn client(&self) -> Client {
+        self.server.client()
+    }
+
+    pub fn url(&self) -> &Url {
+        &self.server.url
+    }
+
+    /// The current credentials. Call it before every request. It is cancel-safe.
+    pub async fn credentials(&self) -> Result<Credentials, CredentialsError> {
+        self.source.current().await
+    }
+
+    /// Reports that the server rejected the credentials, so that [`Self::credentials`] obtains new ones.
+    /// A retry is useful only if those differ.
+    pub fn rejected(&self, credentials: &Credentials) {
+        self.source.rejected(credentials);
+    }
+
+    /// The secrets to mask in everything that the server returns.
+    pub fn secrets(&self) -> &Secrets {
+        &self.source.secrets
+    }
+}
+
+impl Server {
+    fn new(text: &str, options: &Options) -> Result<Self, Unusable> {
+        let url = Url::parse(text).ok();
+        let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
+        let url = url.ok_or_else(|| Unusable::Url(text.to_owned()))?;
+        let what = "the bridge's certificates stay";
+        let client = match Watched::load(what, options.tls.paths(), || options.client(&url)) {
+            Ok(client) => client,
+            // The rest of the URL may contain a secret.
+            Err(SetupError::Private(_)) => {
+                return Err(Unusable::Private(url.origin().ascii_serialization()));
+            }
+            Err(error) => return Err(error.into()),
+        };
+        Ok(Self {
+            url,
+            options: options.clone(),
+            client,
+        })
+    }
+
+    fn client(&self) -> Client {
+        let current = self.client.current(|_| self.options.client(&self.url));
+        Client::clone(&current)
+    }
+}
+
+/// The cause of a failed request, without its URL.
+pub fn reason(error: &reqwest::Error) -> String {
+    outbound::cause(error)
 }

@@ -11,6 +11,8 @@
 
 #[path = "bridge_it/api.rs"]
 mod api;
+#[path = "bridge_it/credentials.rs"]
+mod credentials;
 #[path = "bridge_it/http.rs"]
 mod http;
 #[path = "bridge_it/mcp.rs"]

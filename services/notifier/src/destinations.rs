@@ -14,11 +14,11 @@ use std::{
 use contracts::{ids::DestinationName, notice::DestinationKind};
 use edge::watched::Watched;
 use lettre::message::Mailbox;
-use reqwest::{Url, redirect::Policy};
+use reqwest::Url;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use edge::address::{self, Private, PublicOnly};
+use outbound::address::{self, Private};
 
 use crate::send::{SendError, webhook};
 
@@ -335,19 +335,11 @@ fn check_literal(host: &str, private: bool) -> Result<(), String> {
 }
 
 fn client(url: &Url, private: bool) -> Result<reqwest::Client, String> {
-    let mut builder = reqwest::Client::builder()
-        .redirect(Policy::none())
-        .no_proxy()
-        .user_agent(concat!("control-plane/", env!("CARGO_PKG_VERSION")));
-    if !private {
-        builder = builder.dns_resolver(PublicOnly);
-    }
-    if url.scheme() == "http" {
-        // Plain HTTP needs no authorities, and the machine may have none.
-        builder = builder.tls_certs_only([]);
-    }
-    let built = builder.build();
-    built.map_err(|error| format!("no HTTP client can be made: {error}"))
+    let options = outbound::Options {
+        private,
+        ..outbound::Options::default()
+    };
+    options.client(url).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

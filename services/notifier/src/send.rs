@@ -14,7 +14,7 @@ use contracts::time::Timestamp;
 use journal::chain;
 use reqwest::{StatusCode, Url, header::HeaderMap};
 
-use edge::address::{self, Private};
+use outbound::address::{self, Private};
 
 use crate::{
     destinations::{Known, Target},

@@ -7,10 +7,8 @@
 //! * [`principals`], [`identity`]: authentication of callers, by tokens from a file or from
 //!   identity providers
 //! * [`session`]: sessions of browsers
-//! * [`address`]: addresses of private networks, which a service connects to only where it is told so
 //! * [`watched`]: files that are read again after a change
 
-pub mod address;
 pub mod config;
 pub mod http;
 pub mod identity;

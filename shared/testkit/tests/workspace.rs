@@ -17,7 +17,7 @@ use std::{
 use serde_json::Value;
 
 /// The crates that each crate may depend on. Tests may use the test kit as well.
-const MAY_DEPEND_ON: [(&str, &[&str]); 22] = [
+const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ("contracts", &[]),
     ("domain", &["contracts"]),
     ("policy", &["contracts", "domain", "skills"]),
@@ -25,7 +25,8 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 22] = [
     ("journal", &["contracts"]),
     ("worker", &["contracts"]),
     ("testkit", &["contracts"]),
-    ("telemetry", &["contracts", "domain", "journal"]),
+    ("outbound", &[]),
+    ("telemetry", &["contracts", "domain", "journal", "outbound"]),
     ("host", &["contracts", "domain", "journal", "telemetry"]),
     ("replay", REPLAYED),
     ("edge", LIBRARIES),
@@ -36,7 +37,7 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 22] = [
     ("projector", SHARED),
     ("notifier", SHARED),
     ("bench", &["contracts", "journal", "host", "worker"]),
-    ("bridge", &["contracts", "edge", "worker"]),
+    ("bridge", &["contracts", "edge", "outbound", "worker"]),
     ("controlplane", COMMAND),
     ("simulation", EVERYTHING),
     ("fuzz", PARSERS),
@@ -82,6 +83,7 @@ const COMMAND: &[&str] = &[
     "policy",
     "skills",
     "journal",
+    "outbound",
     "host",
     "replay",
     "edge",
@@ -113,6 +115,7 @@ const SHARED: &[&str] = &[
     "policy",
     "skills",
     "journal",
+    "outbound",
     "telemetry",
     "host",
     "edge",
@@ -125,6 +128,7 @@ const LIBRARIES: &[&str] = &[
     "policy",
     "skills",
     "journal",
+    "outbound",
     "telemetry",
     "host",
 ];

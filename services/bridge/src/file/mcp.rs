@@ -17,6 +17,10 @@ pub struct McpTools {
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "a bridge holds one value per skill"
+)]
 pub enum McpServer {
     /// A server that is reached by Streamable HTTP.
     Http(Remote),

@@ -1,73 +1,66 @@
 //! Server addresses and credentials in a bridge file.
 
-use std::{collections::BTreeMap, env, fs, path::PathBuf};
+use std::{collections::BTreeMap, path::Path};
 
+use outbound::{Tls, oauth::OAuth, secret::Setting};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Unusable, is_false};
+use super::is_false;
 
-/// An address, and the headers that each request to it has.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+/// An HTTP server and the credentials for it.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Remote {
     pub url: String,
+    /// Headers to add to every request.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub headers: BTreeMap<String, Setting>,
-    /// Whether the address may be a private one, such as `127.0.0.1` or `10.0.0.7`.
+    /// Query parameters to add to every request, such as an API key.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub query: BTreeMap<String, Setting>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Auth>,
+    #[serde(default, skip_serializing_if = "Tls::is_default")]
+    pub tls: Tls,
+    /// Whether the server and its token endpoint may have private addresses, such as `10.0.0.7`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub private: bool,
 }
 
-/// A text, or a reference to one that nobody should read here.
+/// The source of the `Authorization` header.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(untagged)]
-pub enum Setting {
-    Text(String),
-    File(SecretFile),
-    Variable(SecretVariable),
+#[serde(rename_all = "lowercase")]
+pub enum Auth {
+    Basic(Basic),
+    OAuth(OAuth),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct SecretFile {
-    /// A file with the secret.
-    pub file: PathBuf,
-    /// What stands before the secret, such as `Bearer `.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub prefix: String,
-}
-
+/// HTTP Basic authentication.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct SecretVariable {
-    /// A variable of the bridge's environment with the secret.
-    pub variable: String,
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub prefix: String,
+pub struct Basic {
+    /// Without `password`, this is either `user:password` or an API key with an empty password.
+    pub username: Setting,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password: Option<Setting>,
 }
 
-impl Setting {
-    /// The text, with a secret in its place.
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "the file says which variable holds the secret"
-    )]
-    pub fn resolved(&self) -> Result<String, Unusable> {
-        match self {
-            Self::Text(text) => Ok(text.clone()),
-            Self::File(SecretFile { file, prefix }) => {
-                let secret = fs::read_to_string(file).map_err(|source| Unusable::SecretFile {
-                    file: file.clone(),
-                    source,
-                })?;
-                Ok(format!("{prefix}{}", secret.trim_end_matches(['\r', '\n'])))
-            }
-            Self::Variable(SecretVariable { variable, prefix }) => {
-                let secret = env::var(variable);
-                let secret = secret.map_err(|_| Unusable::SecretVariable(variable.clone()))?;
-                Ok(format!("{prefix}{secret}"))
-            }
+impl Remote {
+    /// Resolves the relative paths of secrets and certificates against `directory`.
+    pub fn resolve_paths(&mut self, directory: &Path) {
+        for setting in self.headers.values_mut().chain(self.query.values_mut()) {
+            setting.resolve_path(directory);
         }
+        match &mut self.auth {
+            Some(Auth::Basic(Basic { username, password })) => {
+                for setting in password.iter_mut().chain([username]) {
+                    setting.resolve_path(directory);
+                }
+            }
+            Some(Auth::OAuth(oauth)) => oauth.resolve_paths(directory),
+            None => {}
+        }
+        self.tls.resolve_paths(directory);
     }
 }

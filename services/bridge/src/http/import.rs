@@ -115,8 +115,7 @@ fn own_server(document: &Value) -> Result<Remote, ImportError> {
             .filter(is_whole)
             .ok_or(ImportError::NoServer)?
             .to_owned(),
-        headers: BTreeMap::new(),
-        private: false,
+        ..Remote::default()
     })
 }
 

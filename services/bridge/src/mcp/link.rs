@@ -13,7 +13,6 @@ use std::{
 };
 
 use contracts::canonical::Digest;
-use reqwest::{Client, Url, header::HeaderMap};
 use rmcp::{
     ClientHandler, ClientLifecycleMode, ClientServiceExt as _, RoleClient, ServiceError,
     model::{
@@ -59,11 +58,7 @@ const LINE_CHARS_MAX: usize = 500;
 
 /// How a server is reached, with all secrets in their places.
 pub enum Reach {
-    Http {
-        client: Client,
-        url: Url,
-        headers: HeaderMap,
-    },
+    Http(remote::Connection),
     Process {
         command: Vec<String>,
         environment: BTreeMap<String, String>,
@@ -122,15 +117,7 @@ impl ClientHandler for Quiet {
 impl Reach {
     pub fn new(server: &McpServer) -> Result<Self, Unusable> {
         match server {
-            McpServer::Http(server) => {
-                let (client, url) = remote::client(server)?;
-                let headers = remote::headers(&server.headers)?;
-                Ok(Self::Http {
-                    client,
-                    url,
-                    headers,
-                })
-            }
+            McpServer::Http(server) => Ok(Self::Http(remote::Connection::new(server)?)),
             McpServer::Process(process) => {
                 if process.command.is_empty() {
                     return Err(Unusable::NoCommand);
@@ -148,7 +135,12 @@ impl Reach {
     /// An error in words, with the host in place of the address: path and query may hold a secret.
     pub fn told(&self, error: &dyn Error) -> String {
         match self {
-            Self::Http { url, .. } => error.to_string().replace(url.as_str(), &self.to_string()),
+            Self::Http(connection) => {
+                let text = error
+                    .to_string()
+                    .replace(connection.url().as_str(), &self.to_string());
+                connection.secrets().mask(&text)
+            }
             Self::Process { .. } => error.to_string(),
         }
     }
@@ -157,7 +149,7 @@ impl Reach {
 impl fmt::Display for Reach {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Http { url, .. } => f.write_str(url.host_str().unwrap_or_default()),
+            Self::Http(connection) => f.write_str(connection.url().host_str().unwrap_or_default()),
             Self::Process { command, .. } => {
                 f.write_str(command.first().map_or("", String::as_str))
             }
@@ -258,19 +250,20 @@ async fn open(
         has_changed: AtomicBool::new(false),
     };
     let opened = match reach {
-        Reach::Http {
-            client: http,
-            url,
-            headers,
-        } => {
+        Reach::Http(connection) => {
+            let credentials = connection.credentials().await;
+            let credentials =
+                credentials.map_err(|error| OpenError::Greeting(error.to_string()))?;
+            let url = credentials.url(connection.url());
             let mut config = StreamableHttpClientTransportConfig::with_uri(url.as_str());
-            config.custom_headers = headers
+            config.custom_headers = credentials
+                .headers
                 .iter()
                 .map(|(name, value)| (name.clone(), value.clone()))
                 .collect::<HashMap<_, _>>();
             config.max_json_response_size = MESSAGE_BYTES_MAX;
             config.max_sse_event_size = MESSAGE_BYTES_MAX;
-            let transport = StreamableHttpClientTransport::with_client(http.clone(), config);
+            let transport = StreamableHttpClientTransport::with_client(connection.client(), config);
             client.serve_with_lifecycle(transport, lifecycle).await
         }
         Reach::Process {

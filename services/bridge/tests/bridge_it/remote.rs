@@ -1,6 +1,6 @@
 //! An MCP server that is reached over HTTP, floods its callers, asks them something, and goes away.
 
-use std::{collections::BTreeMap, thread::JoinHandle};
+use std::thread::JoinHandle;
 
 use axum::{
     Json, Router,
@@ -92,8 +92,8 @@ async fn a_server_elsewhere_may_flood_ask_and_go_away_too() {
     let server = Server::start();
     let reached = McpServer::Http(Remote {
         url: format!("{}?key=secret", server.url),
-        headers: BTreeMap::new(),
         private: true,
+        ..Remote::default()
     });
     let offered = import::ask(reached.clone()).await.unwrap();
     let bridge = Served::with(offered.found.tools).await;

@@ -278,6 +278,7 @@ impl Named {
             url,
             headers: self.headers(),
             private: self.private,
+            ..Remote::default()
         }
     }
 

@@ -1,13 +1,12 @@
-//! Requests to an identity provider. They are limited in time and size, follow no redirect and use no proxy.
+//! Requests to an identity provider. They are limited in time and size and follow no redirects.
 
 use std::{
-    error::Error,
-    fs,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use reqwest::{Certificate, RequestBuilder, StatusCode, redirect::Policy};
+use outbound::{Options, SetupError, Tls};
+use reqwest::{RequestBuilder, StatusCode, Url};
 use serde_json::{Map, Value};
 
 use super::{document::discovery, key_set::KeySetError, keys::BYTES_MAX};
@@ -28,8 +27,8 @@ pub struct Fetcher {
 
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
-    #[error("no usable answer")]
-    Http(#[source] reqwest::Error),
+    #[error("the request failed: {}", outbound::cause(.0))]
+    Http(reqwest::Error),
     #[error("the answer is {0}")]
     Status(StatusCode),
     #[error("the answer has more than {BYTES_MAX} bytes")]
@@ -96,32 +95,11 @@ pub async fn answer(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), Fe
 }
 
 fn client(url: &str, ca_file: Option<&Path>) -> Result<reqwest::Client, KeySetError> {
-    let mut builder = reqwest::Client::builder()
-        .timeout(ANSWER_WITHIN)
-        .redirect(Policy::none())
-        .no_proxy();
-    if let Some(path) = ca_file {
-        builder = builder.tls_certs_only(authorities(path)?);
-    } else if url.starts_with("http:") {
-        // Plain HTTP needs no authorities, and the machine may have none.
-        builder = builder.tls_certs_only([]);
-    }
-    builder.build().map_err(KeySetError::Client)
-}
-
-fn authorities(path: &Path) -> Result<Vec<Certificate>, KeySetError> {
-    let shown = || path.display().to_string();
-    let pem = fs::read(path).map_err(|source| KeySetError::File {
-        path: shown(),
-        source,
-    })?;
-    let refused = |source: Box<dyn Error + Send + Sync>| KeySetError::Authority {
-        path: shown(),
-        source,
-    };
-    let found = Certificate::from_pem_bundle(&pem).map_err(|error| refused(error.into()))?;
-    if found.is_empty() {
-        return Err(refused("it has no certificate".into()));
-    }
-    Ok(found)
+    let url = Url::parse(url).map_err(|_| KeySetError::Url(url.to_owned()))?;
+    let options = Options::unguarded(Tls {
+        ca_file: ca_file.map(Path::to_owned),
+        ..Tls::default()
+    });
+    let builder = options.builder(&url)?.timeout(ANSWER_WITHIN);
+    Ok(builder.build().map_err(SetupError::Client)?)
 }

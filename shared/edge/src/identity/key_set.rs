@@ -1,7 +1,6 @@
 //! The source of a provider's keys: a file, or a URL (see [`super::remote`]).
 
 use std::{
-    error::Error,
     fs, io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -30,14 +29,10 @@ pub enum KeySetError {
         #[source]
         source: Unreadable,
     },
-    #[error("`{path}` holds no certificate authority")]
-    Authority {
-        path: String,
-        #[source]
-        source: Box<dyn Error + Send + Sync>,
-    },
-    #[error("cannot set up HTTP")]
-    Client(#[source] reqwest::Error),
+    #[error("invalid URL `{0}`")]
+    Url(String),
+    #[error(transparent)]
+    Client(#[from] outbound::SetupError),
 }
 
 pub enum KeySet {

@@ -1,19 +1,12 @@
 //! Requests to the collector, and its answers. The SDK's exporter only reports whether a batch was
 //! accepted, so the fate of each span is read from the answers here.
 
-use std::{
-    error::Error,
-    fs,
-    path::Path,
-    sync::{
-        Arc, Mutex, PoisonError,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
+use std::sync::{
+    Arc, Mutex, PoisonError,
+    atomic::{AtomicUsize, Ordering},
 };
 
 use async_trait::async_trait;
-use journal::chain;
 use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceResponse;
 use opentelemetry_sdk::{
@@ -21,14 +14,13 @@ use opentelemetry_sdk::{
     error::OTelSdkResult,
     trace::{SpanData, SpanExporter},
 };
+use outbound::{Options, SetupError, Tls, cause};
 use prost::Message as _;
-use reqwest::{Certificate, Client, Identity, StatusCode, redirect::Policy};
+use reqwest::{Client, StatusCode, Url};
 use tokio::runtime::Handle;
 
 use super::{export::StartError, lost::Losses};
 use crate::{metrics::spans::Lost, trace::settings::Collector};
-
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
 /// The maximum size of an answer that is read. It contains the number of refused spans, and the reason.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
@@ -72,42 +64,23 @@ pub struct Http {
 
 impl Http {
     pub fn open(to: &Collector, runtime: Handle, reported: Reported) -> Result<Self, StartError> {
-        // A second provider in one process has no effect.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let mut builder = Client::builder()
-            .connect_timeout(CONNECT_WITHIN)
-            .redirect(Policy::none())
-            .no_proxy();
+        let url = Url::parse(&to.endpoint).map_err(|_| StartError::Address)?;
+        let (certificate_file, key_file) = to.client.clone().unzip();
+        let options = Options::unguarded(Tls {
+            ca_file: to.ca_file.clone().filter(|_| url.scheme() == "https"),
+            certificate_file,
+            key_file,
+        });
+        let mut builder = options.builder(&url)?;
         if let Some(timeout) = to.timeout {
             builder = builder.timeout(timeout);
         }
-        if !to.endpoint.starts_with("https:") {
-            // Plain HTTP needs no certificates, and the machine may have none.
-            builder = builder.tls_certs_only([]);
-        } else if let Some(path) = &to.ca_file {
-            let authorities = read(path, Certificate::from_pem_bundle)?;
-            builder = builder.tls_certs_only(authorities);
-        }
-        if let Some((certificate, key)) = &to.client {
-            let key = read(key, |pem| Ok(pem.to_vec()))?;
-            let identity = read(certificate, |pem| Identity::from_pem(&[pem, &key].concat()))?;
-            builder = builder.identity(identity);
-        }
         Ok(Self {
-            client: builder.build().map_err(StartError::Http)?,
+            client: builder.build().map_err(SetupError::Client)?,
             runtime,
             reported,
         })
     }
-}
-
-fn read<T>(path: &Path, parse: impl Fn(&[u8]) -> reqwest::Result<T>) -> Result<T, StartError> {
-    let unusable = |source: Box<dyn Error + Send + Sync>| StartError::Certificate {
-        path: path.display().to_string(),
-        source,
-    };
-    let pem = fs::read(path).map_err(|error| unusable(error.into()))?;
-    parse(&pem).map_err(|error| unusable(error.into()))
 }
 
 #[async_trait]
@@ -124,7 +97,7 @@ impl HttpClient for Http {
             Ok(answer) => report(answer),
             Err(error) => Report::Not {
                 why: Lost::Unreachable,
-                reason: chain(error.as_ref()),
+                reason: cause(error.as_ref()),
             },
         });
         answered

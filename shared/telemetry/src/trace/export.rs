@@ -86,13 +86,7 @@ impl Tracer {
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error("cannot set up HTTP for the collector")]
-    Http(#[source] reqwest::Error),
-    #[error("a certificate for the collector cannot be used: `{path}`")]
-    Certificate {
-        path: String,
-        #[source]
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
+    Http(#[from] outbound::SetupError),
     /// The source is left out, because its message may contain the address and thus a password.
     #[error("the collector's address cannot be used")]
     Address,

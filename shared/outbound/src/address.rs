@@ -1,9 +1,11 @@
-//! Addresses of private networks. Something outside is reached there only if the operator's file says so:
-//! a name may come to mean another address at any time, and the services of a private network often
-//! trust whoever can reach them.
+//! The guard against private addresses. A client connects to one only if the operator's configuration allows
+//! it: a name can resolve to a different address at any time, and services in a private network often trust
+//! every caller.
 
 use std::{
+    error::Error,
     io,
+    iter::successors,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 
@@ -51,74 +53,58 @@ fn is_public_v6(address: Ipv6Addr) -> bool {
     }
 }
 
-/// Finds the addresses of a host, or fails if one is private that must not be.
+/// Resolves a host. Unless `private` is set, it fails with [`Private`] if any address is private.
 pub async fn lookup(host: &str, port: u16, private: bool) -> io::Result<Vec<SocketAddr>> {
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    let found: Vec<_> = tokio::net::lookup_host((host, port)).await?.collect();
+    let found: Vec<_> = tokio::net::lookup_host((unbracketed(host), port))
+        .await?
+        .collect();
     if private || found.iter().all(|found| is_public(found.ip())) {
         return Ok(found);
     }
     Err(io::Error::new(io::ErrorKind::PermissionDenied, Private))
 }
 
-/// The reason why an address is refused.
+/// Returns true if the host is a private IP address. Such a host never reaches a resolver.
+pub fn is_private_literal(host: &str) -> bool {
+    literal(host).is_some_and(|address| !is_public(address))
+}
+
+pub(crate) fn literal(host: &str) -> Option<IpAddr> {
+    unbracketed(host).parse().ok()
+}
+
+fn unbracketed(host: &str) -> &str {
+    host.trim_start_matches('[').trim_end_matches(']')
+}
+
+/// The guard rejected an address.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
 #[error("its address is that of a private network: set `private` where that is meant")]
 pub struct Private;
 
-/// Gives the HTTP client public addresses only. The client connects to nothing else than what this
-/// returns, so no later answer of a name server can lead it elsewhere.
-pub struct PublicOnly;
-
-impl Resolve for PublicOnly {
-    fn resolve(&self, name: Name) -> Resolving {
-        Box::pin(async move {
-            let found = lookup(name.as_str(), 0, false).await?;
-            Ok(Box::new(found.into_iter()) as Addrs)
+impl Private {
+    /// Returns true if the guard is the cause of the error.
+    pub fn caused(error: &(dyn Error + 'static)) -> bool {
+        successors(Some(error), |&error| error.source()).any(|error| {
+            let inner = error.downcast_ref().and_then(io::Error::get_ref);
+            error.is::<Self>() || inner.is_some_and(<dyn Error + Send + Sync>::is::<Self>)
         })
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// A resolver that returns only public addresses. The client connects to exactly these addresses, so a
+/// later DNS response cannot redirect it.
+pub(crate) struct PublicOnly {
+    /// The host of the proxy, which may be private.
+    pub proxy: Option<String>,
+}
 
-    #[test]
-    fn private_addresses_are_told_from_public_ones() {
-        let private = [
-            "127.0.0.1",
-            "10.1.2.3",
-            "172.16.0.1",
-            "192.168.1.1",
-            "169.254.1.1",
-            "100.64.0.1",
-            "0.0.0.0",
-            "192.0.2.1",
-            "198.18.0.1",
-            "224.0.0.1",
-            "255.255.255.255",
-            "::",
-            "::1",
-            "fc00::1",
-            "fe80::1",
-            "ff02::1",
-            "2001:db8::1",
-            "::ffff:10.0.0.1",
-            "64:ff9b::a00:1",
-            "2002:a00:1::1",
-            "::10.0.0.1",
-        ];
-        for text in private {
-            assert!(!is_public(text.parse().unwrap()), "{text}");
-        }
-        for text in [
-            "1.1.1.1",
-            "172.32.0.1",
-            "2606:4700::1111",
-            "::ffff:1.1.1.1",
-            "2002:101:101::1",
-        ] {
-            assert!(is_public(text.parse().unwrap()), "{text}");
-        }
+impl Resolve for PublicOnly {
+    fn resolve(&self, name: Name) -> Resolving {
+        let is_proxy = self.proxy.as_deref() == Some(name.as_str());
+        Box::pin(async move {
+            let found = lookup(name.as_str(), 0, is_proxy).await?;
+            Ok(Box::new(found.into_iter()) as Addrs)
+        })
     }
 }

@@ -1,0 +1,197 @@
+//! The credentials of a request, from files, variables and OAuth servers.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use outbound::{Options, Secrets, oauth::Tokens, secret::Setting};
+use reqwest::{
+    Request, Url,
+    header::{AUTHORIZATION, COOKIE, HeaderMap, HeaderName, HeaderValue},
+};
+use worker::Failure;
+
+use super::Server;
+use crate::file::{Auth, Basic, Remote, Unusable};
+
+/// The headers and query parameters that authenticate a request. It is not `Debug`, to keep it out of logs.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Credentials {
+    pub headers: HeaderMap,
+    pub query: Vec<(String, String)>,
+}
+
+/// No credentials are available, so no request was sent. The message contains no secrets.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{message}")]
+pub struct CredentialsError {
+    message: String,
+    is_transient: bool,
+}
+
+pub(super) struct Source {
+    remote: Remote,
+    oauth: Option<(Server, Tokens)>,
+    pub secrets: Secrets,
+}
+
+impl Credentials {
+    /// Adds the credentials to a request. They replace headers and query parameters of the same name, and
+    /// are appended to its cookies.
+    pub fn apply(&self, request: &mut Request) {
+        *request.url_mut() = self.url(request.url());
+        for (name, value) in &self.headers {
+            let cookies = request.headers().get(name).filter(|_| name == COOKIE);
+            let joined = cookies.map(|it| [value.as_bytes(), b"; ", it.as_bytes()].concat());
+            let joined = joined.and_then(|it| HeaderValue::from_bytes(&it).ok());
+            let mut value = joined.unwrap_or_else(|| value.clone());
+            value.set_sensitive(true);
+            request.headers_mut().insert(name, value);
+        }
+    }
+
+    /// The URL with the query parameters. Its other parameters keep their encoding.
+    pub fn url(&self, url: &Url) -> Url {
+        let mut result = url.clone();
+        if !self.query.is_empty() {
+            let pairs = url.query().unwrap_or_default().split('&');
+            let kept: Vec<&str> = pairs
+                .filter(|pair| !pair.is_empty())
+                .zip(url.query_pairs())
+                .filter(|(_, (name, _))| self.query.iter().all(|(own, _)| own != name))
+                .map(|(pair, _)| pair)
+                .collect();
+            result.set_query(Some(&kept.join("&")));
+            result.query_pairs_mut().extend_pairs(&self.query);
+        }
+        result
+    }
+}
+
+impl CredentialsError {
+    /// Whether a retry can succeed without a configuration change.
+    pub fn is_transient(&self) -> bool {
+        self.is_transient
+    }
+
+    /// The failure of the step. The action was not performed.
+    pub fn failure(&self) -> Failure {
+        const CODE: &str = "CREDENTIALS_UNAVAILABLE";
+        if self.is_transient {
+            Failure::transient(CODE, self.message.clone())
+        } else {
+            Failure::permanent(CODE, self.message.clone())
+        }
+    }
+}
+
+impl From<Unusable> for CredentialsError {
+    fn from(error: Unusable) -> Self {
+        // A file can be missing or incomplete while it is rotated.
+        Self {
+            message: error.to_string(),
+            is_transient: true,
+        }
+    }
+}
+
+impl Source {
+    pub fn new(remote: &Remote, options: &Options) -> Result<Self, Unusable> {
+        let is_authorization = |name: &String| AUTHORIZATION == name.as_str();
+        if remote.auth.is_some() && remote.headers.keys().any(is_authorization) {
+            return Err(Unusable::AuthConflict);
+        }
+        let secrets = Secrets::default();
+        let oauth = match &remote.auth {
+            Some(Auth::OAuth(oauth)) => {
+                let server = Server::new(&oauth.token_url, options)?;
+                let tokens = Tokens::new(oauth.clone(), server.url.clone(), secrets.clone())?;
+                Some((server, tokens))
+            }
+            Some(Auth::Basic(_)) | None => None,
+        };
+        let source = Self {
+            remote: remote.clone(),
+            oauth,
+            secrets,
+        };
+        source.read()?;
+        Ok(source)
+    }
+
+    pub async fn current(&self) -> Result<Credentials, CredentialsError> {
+        let mut credentials = self.read()?;
+        if let Some((server, tokens)) = &self.oauth {
+            let token = tokens.access_token(&server.client()).await;
+            let token = token.map_err(|error| CredentialsError {
+                message: error.to_string(),
+                is_transient: error.is_transient,
+            })?;
+            let bearer = format!("Bearer {token}");
+            self.insert(&mut credentials, AUTHORIZATION.as_str(), &bearer)?;
+        }
+        Ok(credentials)
+    }
+
+    /// Only OAuth tokens are cached. Files are read for every request.
+    pub fn rejected(&self, credentials: &Credentials) {
+        let header = credentials.headers.get(AUTHORIZATION);
+        let token = header.and_then(|it| it.to_str().ok()?.strip_prefix("Bearer "));
+        if let (Some((_, tokens)), Some(token)) = (&self.oauth, token) {
+            tokens.rejected(token);
+        }
+    }
+
+    /// Reads the credentials that need no token request.
+    fn read(&self) -> Result<Credentials, Unusable> {
+        let mut credentials = Credentials::default();
+        for (name, setting) in &self.remote.headers {
+            self.insert(&mut credentials, name, &self.secrets.resolve(setting)?)?;
+        }
+        for (name, setting) in &self.remote.query {
+            let value = self.secrets.resolve(setting)?;
+            credentials.query.push((name.clone(), value));
+        }
+        if let Some(Auth::Basic(basic)) = &self.remote.auth {
+            let header = format!("Basic {}", STANDARD.encode(self.user_and_password(basic)?));
+            self.insert(&mut credentials, AUTHORIZATION.as_str(), &header)?;
+        }
+        Ok(credentials)
+    }
+
+    /// A user name next to a secret password is not masked: it is often an account id that every response
+    /// contains.
+    fn user_and_password(&self, basic: &Basic) -> Result<String, Unusable> {
+        let username = basic.username.resolved()?;
+        let password = basic.password.as_ref().map(Setting::resolved).transpose()?;
+        let (user, password) = match &password {
+            Some(password) => (username.as_str(), password.as_str()),
+            None => username.split_once(':').unwrap_or((&username, "")),
+        };
+        // Some APIs take the key as the user name, with an empty or placeholder password.
+        let is_placeholder =
+            password.len() <= 1 || matches!(basic.password, Some(Setting::Text(_)));
+        if is_placeholder && !matches!(basic.username, Setting::Text(_)) {
+            self.secrets.register(user);
+        }
+        self.secrets.register(password);
+        let pair = format!("{user}:{password}");
+        self.secrets.register(&pair);
+        Ok(pair)
+    }
+
+    fn insert(
+        &self,
+        credentials: &mut Credentials,
+        name: &str,
+        value: &str,
+    ) -> Result<(), Unusable> {
+        let invalid = || Unusable::Header(name.to_owned());
+        let name = name.parse::<HeaderName>().map_err(|_| invalid())?;
+        if name == AUTHORIZATION {
+            // The token is secret even if it is written in the bridge file.
+            self.secrets.register(value);
+        }
+        let mut value = HeaderValue::from_str(value).map_err(|_| invalid())?;
+        value.set_sensitive(true);
+        credentials.headers.insert(name, value);
+        Ok(())
+    }
+}

@@ -1,0 +1,105 @@
+//! The construction of an HTTP client.
+
+use std::{path::PathBuf, time::Duration};
+
+use reqwest::{Client, ClientBuilder, Proxy, Url, redirect};
+
+use crate::{
+    Tls,
+    address::{Private, PublicOnly, is_private_literal},
+    proxy::{Proxies, ViaProxy},
+};
+
+const USER_AGENT: &str = concat!("control-plane/", env!("CARGO_PKG_VERSION"));
+
+/// The time limit for name resolution, the proxy and the TLS handshake together.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The settings of a client. The default takes the proxies from the environment and rejects private
+/// addresses.
+#[derive(Clone)]
+pub struct Options {
+    /// Whether the server may have a private address.
+    pub private: bool,
+    pub tls: Tls,
+    pub proxies: Proxies,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum SetupError {
+    #[error(transparent)]
+    Private(#[from] Private),
+    /// The value is omitted, because it may contain a password.
+    #[error("invalid proxy in `{0}`: use `http://host:port` or `https://host:port`")]
+    Proxy(&'static str),
+    #[error("cannot use `{path}` as {role}: {reason}")]
+    File {
+        path: PathBuf,
+        role: &'static str,
+        reason: String,
+    },
+    #[error("`keyFile` is set without a client certificate: set `certificateFile` too")]
+    KeyWithoutCertificate,
+    #[error("cannot create the HTTP client: {}", crate::cause(.0))]
+    Client(reqwest::Error),
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            private: false,
+            tls: Tls::default(),
+            proxies: Proxies::from_environment(),
+        }
+    }
+}
+
+impl Options {
+    /// The options for a server that may have any address.
+    pub fn unguarded(tls: Tls) -> Self {
+        Self {
+            private: true,
+            tls,
+            ..Self::default()
+        }
+    }
+
+    /// Builds a client for the server at `url`. See [`Self::builder`].
+    pub fn client(&self, url: &Url) -> Result<Client, SetupError> {
+        self.builder(url)?.build().map_err(SetupError::Client)
+    }
+
+    /// Prepares a client for the server at `url`. It follows no redirects and has no request timeout.
+    /// Unless `private` is set, use it only for the origin of `url`.
+    pub fn builder(&self, url: &Url) -> Result<ClientBuilder, SetupError> {
+        // This fails if a provider is already installed, which is harmless.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let host = url.host_str().unwrap_or_default();
+        if !self.private && is_private_literal(host) {
+            return Err(Private.into());
+        }
+        let proxy = self.proxies.for_url(url)?;
+        let proxies = self.proxies.clone();
+        let guarded_origin = (!self.private).then(|| url.origin());
+        let route = move |url: &Url| {
+            // The guard checks only this origin before it connects to the proxy.
+            let is_checked = guarded_origin.as_ref().is_none_or(|it| *it == url.origin());
+            proxies.for_url(url).ok().flatten().filter(|_| is_checked)
+        };
+        let mut builder = Client::builder()
+            .user_agent(USER_AGENT)
+            .connect_timeout(CONNECT_TIMEOUT)
+            .redirect(redirect::Policy::none())
+            .proxy(Proxy::custom(route));
+        if !self.private {
+            let proxy = proxy.as_ref().and_then(Url::host_str).map(str::to_owned);
+            builder = builder.dns_resolver(PublicOnly { proxy });
+        }
+        if let Some(proxy) = &proxy {
+            let guarded = (!self.private).then_some(host);
+            builder = builder.connector_layer(ViaProxy::new(proxy, guarded));
+        }
+        let is_encrypted = proxy.iter().chain([url]).any(|url| url.scheme() == "https");
+        self.tls.configure(builder, is_encrypted)
+    }
+}

@@ -1,0 +1,27 @@
+//! Outbound HTTP. Every client in the product is built here, so all of them handle proxies, certificates,
+//! private addresses and errors in the same way.
+//!
+//! * [`Options`]: builds a client; [`Tls`]: its certificates; [`proxy`]: the proxy variables
+//! * [`address`]: the guard against private addresses
+//! * [`cause`], [`retry_after`]: why a request failed, and when to retry it
+//! * [`secret`]: secrets in files and variables; [`Secrets`]: masks them in responses
+//! * [`oauth`]: access tokens
+//!
+//! Deliberately absent: redirects, which could lead anywhere, and retries, which only the caller can
+//! know to be safe.
+
+pub mod address;
+mod client;
+mod failure;
+mod mask;
+pub mod oauth;
+pub mod proxy;
+pub mod secret;
+mod tls;
+
+pub use self::{
+    client::{Options, SetupError},
+    failure::{cause, retry_after},
+    mask::Secrets,
+    tls::Tls,
+};

@@ -1,0 +1,227 @@
+//! Masks secrets that a server echoes in its responses.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeSet, VecDeque},
+    fmt::Write as _,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use aho_corasick::AhoCorasick;
+use base64::{
+    Engine as _,
+    engine::general_purpose::{STANDARD, URL_SAFE},
+};
+use serde_json::Value;
+
+use crate::secret::{SecretError, Setting};
+
+const MASK: &str = "[REDACTED]";
+
+/// Shorter values are not masked. They occur in ordinary data by chance, so masking them would corrupt
+/// results and reveal the value.
+const SECRET_BYTES_MIN: usize = 6;
+
+/// The number of secrets that are remembered. The least recently used one is dropped first, which is a
+/// token that was replaced long ago.
+const SECRETS_MAX: usize = 64;
+
+/// The punctuation that common URL encoders leave unescaped: none, RFC 3986, Python's `quote`, HTML forms
+/// and JavaScript's `encodeURIComponent`.
+const URL_UNESCAPED: [&str; 5] = ["", "-._~", "-._~/", "-._*", "-._~!*'()"];
+
+/// The secrets that were sent to a server. Clones share them.
+#[derive(Clone, Default)]
+pub struct Secrets(Arc<Mutex<Registry>>);
+
+#[derive(Default)]
+struct Registry {
+    /// The most recently used secret is last.
+    secrets: VecDeque<String>,
+    /// Built on first use after a change.
+    searcher: Option<Searcher>,
+}
+
+/// Finds the encodings of all secrets. It is `None` if the automaton exceeded its size limit, in which
+/// case everything is masked.
+#[derive(Clone)]
+struct Searcher(Option<AhoCorasick>);
+
+impl Secrets {
+    /// Reads a setting. A value from a file or a variable is registered as a secret, without its prefix.
+    pub fn resolve(&self, setting: &Setting) -> Result<String, SecretError> {
+        let (prefix, value) = setting.parts()?;
+        if !matches!(setting, Setting::Text(_)) {
+            self.register(&value);
+        }
+        Ok(format!("{prefix}{value}"))
+    }
+
+    /// Registers a secret. Of a value such as `Bearer abc`, only the token is secret.
+    pub fn register(&self, secret: &str) {
+        let secret = secret.trim();
+        let is_scheme = |word: &str| {
+            let schemes = ["bearer", "basic", "token", "bot", "apikey"];
+            schemes.iter().any(|it| word.eq_ignore_ascii_case(it))
+        };
+        let token = secret.split_once(' ').filter(|(word, _)| is_scheme(word));
+        let secret = token.map_or(secret, |(_, token)| token.trim_start());
+        if secret.len() < SECRET_BYTES_MIN {
+            return;
+        }
+        let mut registry = self.registry();
+        match registry.secrets.iter().position(|known| known == secret) {
+            Some(index) => drop(registry.secrets.remove(index)),
+            None => registry.searcher = None,
+        }
+        if registry.secrets.len() == SECRETS_MAX {
+            registry.secrets.pop_front();
+        }
+        registry.secrets.push_back(secret.to_owned());
+    }
+
+    /// Replaces each secret, also in its URL, JSON and base64 encodings. Call it before truncating a string.
+    pub fn mask(&self, text: &str) -> String {
+        String::from_utf8_lossy(&self.mask_bytes(text.as_bytes())).into_owned()
+    }
+
+    pub fn mask_bytes<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
+        let masked = self.searcher().and_then(|searcher| searcher.mask(bytes));
+        masked.map_or(Cow::Borrowed(bytes), Cow::Owned)
+    }
+
+    /// Masks strings, field names and numbers. A number that contains a secret becomes a string.
+    pub fn mask_json(&self, value: &mut Value) {
+        if let Some(searcher) = self.searcher() {
+            searcher.mask_json(value);
+        }
+    }
+
+    fn searcher(&self) -> Option<Searcher> {
+        let Registry { secrets, searcher } = &mut *self.registry();
+        if secrets.is_empty() {
+            return None;
+        }
+        let build = || {
+            let patterns: BTreeSet<_> = secrets.iter().flat_map(|it| encodings(it)).collect();
+            Searcher(AhoCorasick::new(patterns).ok())
+        };
+        Some(searcher.get_or_insert_with(build).clone())
+    }
+
+    fn registry(&self) -> MutexGuard<'_, Registry> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Searcher {
+    /// Returns `None` if the input contains no secret.
+    fn mask(&self, bytes: &[u8]) -> Option<Vec<u8>> {
+        let Some(automaton) = &self.0 else {
+            return Some(MASK.into());
+        };
+        // Matches arrive in order of their ends. Overlapping ones are merged, so no fragment remains.
+        let mut ranges: Vec<(usize, usize)> = Vec::new();
+        for found in automaton.find_overlapping_iter(bytes) {
+            let mut start = found.start();
+            while let Some((earlier, _)) = ranges.pop_if(|(_, end)| *end > start) {
+                start = start.min(earlier);
+            }
+            ranges.push((start, found.end()));
+        }
+        if ranges.is_empty() {
+            return None;
+        }
+        let mut masked = Vec::with_capacity(bytes.len());
+        let mut copied = 0;
+        for (start, end) in ranges {
+            masked.extend_from_slice(bytes.get(copied..start).unwrap_or_default());
+            masked.extend_from_slice(MASK.as_bytes());
+            copied = end;
+        }
+        masked.extend_from_slice(bytes.get(copied..).unwrap_or_default());
+        Some(masked)
+    }
+
+    fn mask_text(&self, text: &str) -> Option<String> {
+        let masked = self.mask(text.as_bytes())?;
+        Some(String::from_utf8_lossy(&masked).into_owned())
+    }
+
+    fn mask_json(&self, value: &mut Value) {
+        let masked = match value {
+            Value::Null | Value::Bool(_) => None,
+            Value::Number(number) => self.mask_text(&number.to_string()),
+            Value::String(text) => self.mask_text(text),
+            Value::Array(items) => {
+                for item in items {
+                    self.mask_json(item);
+                }
+                None
+            }
+            Value::Object(fields) => {
+                for field in fields.values_mut() {
+                    self.mask_json(field);
+                }
+                if fields.keys().any(|name| self.mask_text(name).is_some()) {
+                    let rename =
+                        |(name, it): (String, _)| (self.mask_text(&name).unwrap_or(name), it);
+                    *fields = std::mem::take(fields).into_iter().map(rename).collect();
+                }
+                None
+            }
+        };
+        if let Some(masked) = masked {
+            *value = Value::String(masked);
+        }
+    }
+}
+
+/// The forms in which a server may echo a secret.
+fn encodings(secret: &str) -> Vec<String> {
+    let mut plain = vec![secret.to_owned(), STANDARD.encode(secret)];
+    // Inside a longer base64 string, the encoding depends on the offset. The characters at both ends
+    // also encode bits of the neighbouring bytes, so they are not part of the pattern.
+    for offset in 0..3_usize {
+        let shifted = [&vec![0; offset], secret.as_bytes()].concat();
+        let own = (offset * 8).div_ceil(6)..shifted.len() * 8 / 6;
+        for engine in [STANDARD, URL_SAFE] {
+            plain.extend(engine.encode(&shifted).get(own.clone()).map(str::to_owned));
+        }
+    }
+    let mut all = Vec::new();
+    for text in plain.iter().take(2) {
+        for unescaped in URL_UNESCAPED {
+            for is_upper in [true, false] {
+                let encoded = url_encoded(text, unescaped, is_upper);
+                all.extend([encoded.replace("%20", "+"), encoded]);
+            }
+        }
+        let quoted = Value::from(text.as_str()).to_string();
+        let json = quoted.get(1..quoted.len() - 1).unwrap_or_default();
+        // PHP escapes `/`, Gson escapes `=`, and .NET escapes `+`.
+        all.extend([
+            json.to_owned(),
+            json.replace('/', "\\/"),
+            json.replace('=', "\\u003d"),
+            json.replace('+', "\\u002B"),
+        ]);
+    }
+    all.append(&mut plain);
+    all
+}
+
+fn url_encoded(text: &str, unescaped: &str, is_upper: bool) -> String {
+    let mut encoded = String::new();
+    for byte in text.bytes() {
+        // Writing to a string cannot fail.
+        let _ = if byte.is_ascii_alphanumeric() || unescaped.as_bytes().contains(&byte) {
+            encoded.write_char(byte.into())
+        } else if is_upper {
+            write!(encoded, "%{byte:02X}")
+        } else {
+            write!(encoded, "%{byte:02x}")
+        };
+    }
+    encoded
+}

@@ -1,0 +1,195 @@
+//! OAuth 2.0 access tokens, from the client credentials grant or a refresh token (RFC 6749).
+//!
+//! Deliberately absent: interactive authorization. The operator obtains the first refresh token.
+
+mod endpoint;
+mod refresh;
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use reqwest::{Client, Url};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use self::endpoint::{Endpoint, Issued};
+use crate::{
+    Secrets,
+    secret::{self, SecretError, Setting},
+};
+
+/// A token is renewed this long before it expires, or after half of its lifetime if that is later.
+const RENEWAL_MARGIN: Duration = Duration::from_mins(1);
+
+/// The delay before the next token request, after one failed while the cached token was still valid.
+const RENEWAL_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// An OAuth client. It uses the client credentials grant unless `refreshTokenFile` is set.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct OAuth {
+    pub token_url: String,
+    pub client_id: Setting,
+    /// Omit it for a public client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_secret: Option<Setting>,
+    /// A file with the refresh token. If the server rotates the token, the new one is written to this file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refresh_token_file: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scopes: Vec<String>,
+    /// Additional parameters of the token request, such as `audience` or `resource`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub parameters: BTreeMap<String, String>,
+}
+
+/// No access token is available. The message contains no secrets.
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("cannot obtain an OAuth token from `{host}`: {reason}")]
+pub struct TokenError {
+    host: String,
+    reason: String,
+    /// Whether a retry can succeed without a configuration change.
+    pub is_transient: bool,
+}
+
+/// A cache for one client's access token. Clones share it, and send one token request at a time.
+#[derive(Clone)]
+pub struct Tokens {
+    host: String,
+    endpoint: Arc<tokio::sync::Mutex<Endpoint>>,
+    cache: Arc<Mutex<Cache>>,
+}
+
+#[derive(Default)]
+struct Cache {
+    token: Option<Cached>,
+    /// The number of finished token requests, and the result of the last one.
+    requests: u64,
+    last: Option<Result<String, TokenError>>,
+}
+
+struct Cached {
+    value: String,
+    /// Both are `None` if the server reported no lifetime. The token is then used until it is rejected.
+    renew_at: Option<Instant>,
+    expires_at: Option<Instant>,
+}
+
+impl OAuth {
+    /// Resolves relative paths against `directory`.
+    pub fn resolve_paths(&mut self, directory: &Path) {
+        self.client_id.resolve_path(directory);
+        if let Some(secret) = &mut self.client_secret {
+            secret.resolve_path(directory);
+        }
+        if let Some(file) = &mut self.refresh_token_file {
+            *file = directory.join(&*file);
+        }
+    }
+}
+
+impl Tokens {
+    /// Checks that the client's secrets are readable. `url` is the parsed `tokenUrl`. Every secret and
+    /// token is registered in `secrets`.
+    pub fn new(settings: OAuth, url: Url, secrets: Secrets) -> Result<Self, SecretError> {
+        settings.client_id.resolved()?;
+        let client_secret = settings.client_secret.as_ref();
+        client_secret.map(Setting::resolved).transpose()?;
+        let refresh_token = settings.refresh_token_file.as_deref();
+        refresh_token.map(secret::read).transpose()?;
+        Ok(Self {
+            host: url.host_str().unwrap_or_default().to_owned(),
+            endpoint: Arc::new(Endpoint::new(settings, url, secrets).into()),
+            cache: Arc::default(),
+        })
+    }
+
+    /// Returns a valid access token, and requests one with `client` if necessary. It is cancel-safe.
+    pub async fn access_token(&self, client: &Client) -> Result<String, TokenError> {
+        let requests = {
+            let cache = self.cache();
+            if let Some(token) = cache.token.as_ref().filter(|it| is_ahead(it.renew_at)) {
+                return Ok(token.value.clone());
+            }
+            cache.requests
+        };
+        let mut endpoint = Arc::clone(&self.endpoint).lock_owned().await;
+        {
+            // Callers that waited for a request share its result, even a failure.
+            let cache = self.cache();
+            if let Some(result) = cache.last.as_ref().filter(|_| cache.requests != requests) {
+                return result.clone();
+            }
+        }
+        // The request outlives a cancelled caller, because the response may contain the only copy of a
+        // rotated refresh token.
+        let (this, client) = (self.clone(), client.clone());
+        let request = tokio::spawn(async move {
+            let started = Instant::now();
+            let issued = endpoint.request(&client).await;
+            let issued = issued.map_err(|it| this.error(it.reason, it.is_transient));
+            this.cache().record(issued, started)
+        });
+        let result = request.await;
+        result.unwrap_or_else(|error| Err(self.error(error.to_string(), true)))
+    }
+
+    /// Discards a token that a server rejected. A newer token stays cached.
+    pub fn rejected(&self, token: &str) {
+        self.cache().token.take_if(|cached| cached.value == token);
+    }
+
+    fn error(&self, reason: String, is_transient: bool) -> TokenError {
+        TokenError {
+            host: self.host.clone(),
+            reason,
+            is_transient,
+        }
+    }
+
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Cache {
+    fn record(
+        &mut self,
+        issued: Result<Issued, TokenError>,
+        started: Instant,
+    ) -> Result<String, TokenError> {
+        let still_valid = self.token.as_mut().filter(|it| is_ahead(it.expires_at));
+        let result = match (issued, still_valid) {
+            (Ok(Issued { token, lifetime }), _) => {
+                let renew_after = lifetime.map(|it| it.saturating_sub(RENEWAL_MARGIN).max(it / 2));
+                self.token = Some(Cached {
+                    value: token.clone(),
+                    renew_at: renew_after.and_then(|it| started.checked_add(it)),
+                    expires_at: lifetime.and_then(|it| started.checked_add(it)),
+                });
+                Ok(token)
+            }
+            (Err(error), Some(cached)) => {
+                tracing::warn!("using the current token until it expires: {error}");
+                cached.renew_at = cached
+                    .expires_at
+                    .min(Some(Instant::now() + RENEWAL_RETRY_DELAY));
+                Ok(cached.value.clone())
+            }
+            (Err(error), None) => Err(error),
+        };
+        self.requests += 1;
+        self.last = Some(result.clone());
+        result
+    }
+}
+
+fn is_ahead(deadline: Option<Instant>) -> bool {
+    deadline.is_none_or(|deadline| Instant::now() < deadline)
+}

@@ -1,0 +1,90 @@
+//! Configuration values that can refer to a secret in a file or an environment variable.
+
+use std::{
+    env, fs, io,
+    path::{Path, PathBuf},
+};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
+
+/// A string, or a reference to a secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum Setting {
+    Text(String),
+    File(SecretFile),
+    Variable(SecretVariable),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct SecretFile {
+    /// The file that contains the secret. It is read on each use, so it can be rotated.
+    pub file: PathBuf,
+    /// A prefix for the secret, such as `Bearer `.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub prefix: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct SecretVariable {
+    /// The environment variable that contains the secret.
+    pub variable: String,
+    /// A prefix for the secret, such as `Bearer `.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub prefix: String,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum SecretError {
+    #[error("cannot read the secret file `{file}`: {error}")]
+    File { file: PathBuf, error: io::Error },
+    #[error("the environment variable `{0}` is not set: set it to the secret")]
+    Variable(String),
+}
+
+impl Setting {
+    /// Reads the current value. [`crate::Secrets::resolve`] also registers it for masking.
+    pub fn resolved(&self) -> Result<String, SecretError> {
+        let (prefix, value) = self.parts()?;
+        Ok(format!("{prefix}{value}"))
+    }
+
+    /// Resolves a relative path against `directory`.
+    pub fn resolve_path(&mut self, directory: &Path) {
+        if let Self::File(secret) = self {
+            secret.file = directory.join(&secret.file);
+        }
+    }
+
+    /// The prefix and the current value.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the configuration specifies the variable"
+    )]
+    pub(crate) fn parts(&self) -> Result<(&str, String), SecretError> {
+        match self {
+            Self::Text(text) => Ok(("", text.clone())),
+            Self::File(SecretFile { file, prefix }) => Ok((prefix, read(file)?)),
+            Self::Variable(SecretVariable { variable, prefix }) => {
+                let secret = env::var(variable);
+                let secret = secret.map_err(|_| SecretError::Variable(variable.clone()))?;
+                Ok((prefix, secret))
+            }
+        }
+    }
+}
+
+/// Reads a secret from a UTF-8 file, without a byte order mark or trailing line breaks.
+pub fn read(file: &Path) -> Result<String, SecretError> {
+    let text = fs::read_to_string(file).map_err(|error| SecretError::File {
+        file: file.to_owned(),
+        error,
+    })?;
+    let text = text.trim_start_matches(BYTE_ORDER_MARK);
+    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+}
