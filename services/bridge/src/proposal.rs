@@ -1,6 +1,8 @@
 //! A manifest and a bridge file for tools that exist already. People look through them, above all at
 //! effects and risks, and sign the manifest.
 
+mod classification;
+
 use std::collections::BTreeMap;
 
 use contracts::{
@@ -14,6 +16,7 @@ use contracts::{
 use serde::Serialize;
 use serde_json::Value;
 
+pub use self::classification::classify;
 use crate::file::{BridgeFile, BridgedSkill, Tools};
 
 /// The longest name of an entry point.

@@ -11,6 +11,10 @@ use serde_json::{Map, Value, json};
 
 use crate::{ids::ActionName, plan::RetryPolicy, time::Timestamp};
 
+/// The label of an action whose inputs can reach an arbitrary outside party, such as a read that
+/// fetches a URL. Flow rules treat it as sending data outside.
+pub const OPEN_WORLD: &str = "open-world";
+
 macro_rules! document {
     ($($(#[$doc:meta])* $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty,)+ })+) => {$(
         $(#[$doc])*
@@ -142,12 +146,21 @@ document! {
         remembers_keys: Option<bool>,
     }
 
-    /// Where in the inputs of an action an amount of money stands.
+    /// The location of an amount of money in an action's inputs. Specify either `minor` or
+    /// `decimal`, and at least one of `currency` and `defaultCurrency`.
     AmountPointer {
-        /// JSON pointer to an integer in minor units.
-        minor: String,
-        /// JSON pointer to an ISO 4217 code.
-        currency: String,
+        /// JSON pointer to an integer in minor units, such as 1250 for 12.50 EUR.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        minor: Option<String>,
+        /// JSON pointer to a number or a decimal string in major units, such as `"12.50"`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        decimal: Option<String>,
+        /// JSON pointer to an ISO 4217 code, in upper or lower case.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        currency: Option<String>,
+        /// The ISO 4217 code that applies when the inputs contain no currency.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        default_currency: Option<String>,
     }
 
     /// A draft with parameters, for intents of a known kind.

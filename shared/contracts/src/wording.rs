@@ -14,15 +14,20 @@ pub fn count(number: u64, one: &str) -> String {
     }
 }
 
-/// An amount as people write it: 2450 minor units of EUR are 24.50 EUR.
-pub fn money(Amount { minor, currency }: &Amount) -> String {
-    let digits = match currency.as_str() {
+/// The number of decimal places of a currency's minor unit, according to ISO 4217.
+pub fn minor_digits(currency: &str) -> usize {
+    match currency {
         "BIF" | "CLP" | "DJF" | "GNF" | "ISK" | "JPY" | "KMF" | "KRW" | "PYG" | "RWF" | "UGX"
         | "UYI" | "VND" | "VUV" | "XAF" | "XOF" | "XPF" => 0,
         "BHD" | "IQD" | "JOD" | "KWD" | "LYD" | "OMR" | "TND" => 3,
         "CLF" | "UYW" => 4,
         _ => 2,
-    };
+    }
+}
+
+/// An amount as people write it: 2450 minor units of EUR are 24.50 EUR.
+pub fn money(Amount { minor, currency }: &Amount) -> String {
+    let digits = minor_digits(currency);
     let sign = if *minor < 0 { "-" } else { "" };
     let written = format!("{:0>width$}", minor.unsigned_abs(), width = digits + 1);
     let (whole, fraction) = written.split_at(written.len() - digits);

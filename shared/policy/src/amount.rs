@@ -7,15 +7,19 @@
 use contracts::{
     facts::{Amount, Misfit, Unread},
     manifest::AmountPointer,
+    wording::minor_digits,
 };
 use domain::binding::{self, Binding, Forms};
-use serde_json::{Number, Value};
+use serde_json::Value;
 
 /// The largest amount. Other JSON readers would round larger integers.
 const MINOR_MAX: i64 = 1 << 53;
 
 /// The largest exponent that is written out. No amount has that many digits.
 const EXPONENT_MAX: usize = 32;
+
+/// The most decimal places that any currency has.
+const MINOR_DIGITS_MAX: usize = 4;
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Stated {
@@ -27,7 +31,7 @@ pub struct Stated {
 /// is not reported as a misfit.
 pub fn in_plan(pointer: &AmountPointer, with: &Value) -> Stated {
     let mut stated = stated(pointer, &binding::known_part(Forms::All, with));
-    if stated.unread.is_empty() {
+    if stated.unread.is_empty() && pointer.default_currency.is_none() {
         return stated;
     }
     let bound: Vec<String> = binding::find(with)
@@ -35,34 +39,43 @@ pub fn in_plan(pointer: &AmountPointer, with: &Value) -> Stated {
         .filter(|bound| !matches!(bound.binding, Ok(Binding::Secret(_) | Binding::Literal(_))))
         .map(|bound| bound.path)
         .collect();
-    stated
-        .unread
-        .retain(|unread| !bound.iter().any(|path| is_around(path, &unread.input)));
+    // The default does not apply to a currency that an earlier step will supply.
+    let is_bound = |input: &String| bound.iter().any(|path| is_around(path, input));
+    if pointer.currency.as_ref().is_some_and(is_bound) {
+        stated.amount = None;
+    }
+    stated.unread.retain(|unread| !is_bound(&unread.input));
     stated
 }
 
 /// The amount in inputs that are all known.
 pub fn stated(pointer: &AmountPointer, inputs: &Value) -> Stated {
-    let minor = minor(inputs.pointer(&pointer.minor));
-    let currency = currency(inputs.pointer(&pointer.currency));
-    let unread = |input: &String, found: Option<&Misfit>| {
+    let at = |pointer: &Option<String>| inputs.pointer(pointer.as_ref()?);
+    let currency = match (at(&pointer.currency), &pointer.default_currency) {
+        (None | Some(Value::Null), Some(default)) => currency_code(default),
+        (value, _) => currency(value),
+    };
+    let minor = match (&pointer.decimal, &currency) {
+        (None, _) => minor(at(&pointer.minor)),
+        (Some(_), Ok(currency)) => decimal(at(&pointer.decimal), minor_digits(currency)),
+        (Some(_), Err(_)) => decimal(at(&pointer.decimal), MINOR_DIGITS_MAX),
+    };
+    let unread = |input: Option<&String>, found: Option<&Misfit>| {
         found.map(|found| Unread {
-            input: input.clone(),
+            input: input.cloned().unwrap_or_default(),
             found: *found,
         })
     };
+    let value = pointer.decimal.as_ref().or(pointer.minor.as_ref());
     let faults = [
-        unread(&pointer.minor, minor.as_ref().err()),
-        unread(&pointer.currency, currency.as_ref().err()),
+        unread(value, minor.as_ref().err()),
+        unread(pointer.currency.as_ref(), currency.as_ref().err()),
     ];
     Stated {
         amount: minor
             .ok()
             .zip(currency.ok())
-            .map(|(minor, currency)| Amount {
-                minor,
-                currency: currency.to_owned(),
-            }),
+            .map(|(minor, currency)| Amount { minor, currency }),
         unread: faults.into_iter().flatten().collect(),
     }
 }
@@ -87,21 +100,43 @@ pub const fn described(found: Misfit) -> &'static str {
 
 fn minor(value: Option<&Value>) -> Result<i64, Misfit> {
     match value {
-        Some(Value::Number(number)) => whole(number),
+        Some(Value::Number(number)) => whole(&number.to_string()),
         Some(Value::String(_)) => Err(Misfit::Text),
         other => Err(misfit(other)),
     }
 }
 
-fn currency(value: Option<&Value>) -> Result<&str, Misfit> {
+/// Converts an amount in major units to minor units. It is never rounded.
+fn decimal(value: Option<&Value>, minor_digits: usize) -> Result<i64, Misfit> {
+    let text = match value {
+        Some(Value::Number(number)) => number.to_string(),
+        Some(Value::String(text)) if is_decimal(text) => text.clone(),
+        other => return Err(misfit(other)),
+    };
+    let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((&text, "0"));
+    let exponent: i64 = exponent.parse().map_err(|_| Misfit::TooLarge)?;
+    let shift = i64::try_from(minor_digits).unwrap_or_default();
+    whole(&format!("{mantissa}e{}", exponent.saturating_add(shift)))
+}
+
+/// Whether a string has only digits, an optional minus sign and at most one decimal point.
+fn is_decimal(text: &str) -> bool {
+    let digits = text.strip_prefix('-').unwrap_or(text).replacen('.', "", 1);
+    !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit())
+}
+
+fn currency(value: Option<&Value>) -> Result<String, Misfit> {
     match value {
-        Some(Value::String(text)) => {
-            let is_code = text.len() == 3 && text.bytes().all(|b| b.is_ascii_uppercase());
-            is_code.then_some(text.as_str()).ok_or(Misfit::NoCurrency)
-        }
-        Some(Value::Number(_)) => Err(Misfit::Number),
+        Some(Value::String(text)) => currency_code(text),
         other => Err(misfit(other)),
     }
+}
+
+fn currency_code(text: &str) -> Result<String, Misfit> {
+    let is_code = text.len() == 3 && text.bytes().all(|b| b.is_ascii_alphabetic());
+    is_code
+        .then(|| text.to_ascii_uppercase())
+        .ok_or(Misfit::NoCurrency)
 }
 
 fn misfit(value: Option<&Value>) -> Misfit {
@@ -119,11 +154,10 @@ fn misfit(value: Option<&Value>) -> Misfit {
 
 /// The integer that a number spells: `20000.0` and `2e4` are the same, as they are for a JSON
 /// Schema.
-fn whole(number: &Number) -> Result<i64, Misfit> {
-    let text = number.to_string();
+fn whole(text: &str) -> Result<i64, Misfit> {
     let (is_negative, text) = match text.strip_prefix('-') {
         Some(text) => (true, text),
-        None => (false, text.as_str()),
+        None => (false, text),
     };
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
     let (digits, decimals) = mantissa.split_once('.').unwrap_or((mantissa, ""));

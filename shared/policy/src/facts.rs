@@ -128,6 +128,7 @@ pub fn as_recorded(facts: Facts, recorded: &Facts) -> Facts {
     Facts {
         signals: recorded.signals.clone(),
         sightings: recorded.sightings.clone(),
+        flow: recorded.flow,
         steps: steps.collect(),
         ..facts
     }

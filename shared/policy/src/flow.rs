@@ -2,15 +2,15 @@
 //!
 //! A step reads secrets if its action is labelled `secret` or if its inputs name a secret. Its
 //! output may then contain the secret. It reads personal data if it has the label `personal`. It
-//! sends outside by its effect or the label `external`, and moves money by its effect or the label
-//! `money`.
+//! sends outside by its effect or the labels `external` and `open-world`, and moves money by its
+//! effect or the label `money`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     facts::{Amount, Facts, PlanFlow, StepFacts},
     ids::StepId,
-    manifest::Effect,
+    manifest::{Effect, OPEN_WORLD},
     plan::Plan,
 };
 use domain::binding::{self, Bound, Place};
@@ -57,7 +57,9 @@ pub fn moved(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amount> {
 }
 
 pub fn sends_outside(step: &StepFacts) -> bool {
-    step.effect == Effect::External || step.labels.contains("external")
+    step.effect == Effect::External
+        || step.labels.contains("external")
+        || step.labels.contains(OPEN_WORLD)
 }
 
 pub fn moves_money(step: &StepFacts) -> bool {

@@ -45,11 +45,11 @@ pub mod verifier;
 
 /// The version of the engine, recorded in each verdict. It is raised when the same plan, texts and
 /// bundle come out differently.
-pub const ENGINE_VERSION: &str = "policy-3+cedar-4.14.1";
+pub const ENGINE_VERSION: &str = "policy-4+cedar-4.14.1";
 
 /// Earlier engines whose verdicts this engine reproduces if it is given the facts that they
 /// recorded. They drew other facts from the same texts.
-const ENGINES_BEFORE: [&str; 1] = ["policy-2+cedar-4.14.1"];
+const ENGINES_BEFORE: [&str; 2] = ["policy-2+cedar-4.14.1", "policy-3+cedar-4.14.1"];
 
 /// True if this build can reproduce that engine's verdicts from the facts that it recorded.
 pub fn judges_as(engine_version: &str) -> bool {

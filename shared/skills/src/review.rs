@@ -216,18 +216,15 @@ fn amount(path: &str, action: &ActionDefinition, review: &mut Review) {
         }
         return;
     };
-    let (minor, currency) = (
-        format!("{path}/amount/minor"),
-        format!("{path}/amount/currency"),
-    );
-    pointer(
-        &minor,
-        action,
-        &amount.minor,
-        &["integer", "number"],
-        review,
-    );
-    pointer(&currency, action, &amount.currency, &["string"], review);
+    for (field, at, kinds) in [
+        ("minor", &amount.minor, ["integer", "number"].as_slice()),
+        ("decimal", &amount.decimal, &["string", "number", "integer"]),
+        ("currency", &amount.currency, &["string"]),
+    ] {
+        if let Some(at) = at {
+            pointer(&format!("{path}/amount/{field}"), action, at, kinds, review);
+        }
+    }
 }
 
 /// Checks the pointers to inputs that policies see.

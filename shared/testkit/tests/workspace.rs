@@ -37,7 +37,10 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ("projector", SHARED),
     ("notifier", SHARED),
     ("bench", &["contracts", "journal", "host", "worker"]),
-    ("bridge", &["contracts", "edge", "outbound", "worker"]),
+    (
+        "bridge",
+        &["contracts", "domain", "edge", "outbound", "worker"],
+    ),
     ("controlplane", COMMAND),
     ("simulation", EVERYTHING),
     ("fuzz", PARSERS),

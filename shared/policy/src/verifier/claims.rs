@@ -98,7 +98,13 @@ fn entry_point_of_another(
 }
 
 /// Labels that ask for caution. An action that has one must not lose it.
-const CAUTIONS: [&str; 4] = ["external", "money", "personal", "secret"];
+const CAUTIONS: [&str; 5] = [
+    "external",
+    "money",
+    "personal",
+    "secret",
+    contracts::manifest::OPEN_WORLD,
+];
 
 /// Actions that would be judged more leniently than in any version that was ever installed. Every
 /// version counts, because a version that leaves an action out does not turn it into a different

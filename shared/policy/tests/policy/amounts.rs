@@ -66,7 +66,6 @@ fn what_states_no_amount_is_a_fact() {
             minor,
             Misfit::Nothing,
         ),
-        (code("eur"), currency, Misfit::NoCurrency),
         (code("euro"), currency, Misfit::NoCurrency),
         (code(""), currency, Misfit::NoCurrency),
         (amount(&json!(12), &json!(978)), currency, Misfit::Number),
@@ -206,4 +205,48 @@ fn an_output_that_states_no_amount_is_found_by_the_second_verdict() {
         blocked high by all
             policy `all` permits it
             its amount cannot be read, and policy `cap` judges by it: `/amount/minor` holds a text; give a whole number of minor units and a currency such as `EUR`"#]].assert_eq(&line(&judged));
+}
+
+#[test]
+fn a_decimal_amount_is_converted_exactly_or_not_at_all() {
+    let pointer = json!({ "decimal": "/value", "currency": "/currency" });
+    let pointer = serde_json::from_value(pointer).unwrap();
+    for (value, currency, expected) in [
+        (json!("12.50"), "usd", Ok(1250)),
+        (json!(".5"), "USD", Ok(50)),
+        (json!(19.99), "EUR", Ok(1999)),
+        (json!(12), "EUR", Ok(1200)),
+        (json!("1200"), "jpy", Ok(1200)),
+        (json!("1.234"), "KWD", Ok(1234)),
+        (json!("1.234"), "EUR", Err(Misfit::Fraction)),
+        (json!("0.5"), "JPY", Err(Misfit::Fraction)),
+        (json!("-1.00"), "EUR", Err(Misfit::Negative)),
+        (json!("1,000.00"), "EUR", Err(Misfit::Text)),
+        (json!("1e3"), "EUR", Err(Misfit::Text)),
+        (json!(""), "EUR", Err(Misfit::Text)),
+        (json!("9".repeat(30)), "EUR", Err(Misfit::TooLarge)),
+    ] {
+        let inputs = json!({ "value": value, "currency": currency });
+        let stated = policy::amount::stated(&pointer, &inputs);
+        let found = stated.amount.ok_or_else(|| stated.unread[0].found);
+        let found = found.map(|amount| (amount.minor, amount.currency));
+        let expected = expected.map(|minor| (minor, currency.to_uppercase()));
+        assert_eq!(found, expected, "{inputs}");
+    }
+}
+
+#[test]
+fn the_default_currency_applies_only_when_the_inputs_have_none() {
+    let pointer = json!({ "minor": "/value", "currency": "/currency", "defaultCurrency": "USD" });
+    let pointer = serde_json::from_value(pointer).unwrap();
+    let later = json!({ "$from": "/steps/a/output/currency" });
+    for (with, expected) in [
+        (json!({ "value": 5 }), Some("USD")),
+        (json!({ "value": 5, "currency": "eur" }), Some("EUR")),
+        (json!({ "value": 5, "currency": "euro" }), None),
+        (json!({ "value": 5, "currency": later }), None),
+    ] {
+        let amount = policy::amount::in_plan(&pointer, &with).amount;
+        assert_eq!(amount.map(|it| it.currency).as_deref(), expected, "{with}");
+    }
 }

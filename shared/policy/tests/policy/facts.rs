@@ -152,7 +152,6 @@ fn what_could_pass_for_a_small_amount_is_none() {
         amount(json!(null), "EUR"),
         amount(json!([1]), "EUR"),
         amount(json!(12), "euro"),
-        amount(json!(12), "eur"),
         amount(json!(12), ""),
         json!({ "amount": 12 }),
         json!({}),
@@ -213,6 +212,22 @@ fn plain_data_hide_no_text_and_no_amount() {
     let minor = json!({ "$literal": { "$from": "/steps/a/output" } });
     let with = json!({ "amount": { "minor": minor, "currency": "EUR" } });
     assert_eq!(at_plan_time("refunds/refund", with).unread_amount.len(), 1);
+}
+
+#[test]
+fn a_read_of_the_open_world_needs_approval_only_for_sensitive_data() {
+    let engine = crate::world::shipped();
+    for (url, needs_approval) in [
+        (json!("https://example.org"), false),
+        (json!({ "$from": "/steps/a/output/name" }), true),
+    ] {
+        let plan = plan(&[
+            ("a", "orders/lookup", json!({})),
+            ("b", "web/fetch", json!({ "url": url })),
+        ]);
+        let judged = policy::judge::judge_plan(Some(&engine), &facts("do it", &plan), &plan);
+        assert_eq!(judged.requires_approval, needs_approval, "{url}");
+    }
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub fn workspace() -> WorkspaceId {
 /// `mail/send` reaches outside; `refunds/refund` moves a stated amount, and `refunds/settle` an
 /// amount that is not stated; `accounts/delete` cannot be undone; `loans/grant` is declared to be
 /// of high risk; the effects of `desk/charge`, `desk/post` and `desk/top-up` say less than their
-/// labels.
+/// labels; `web/fetch` reads from any address.
 pub fn catalogue() -> Catalogue {
     let mut catalogue = Catalogue::empty();
     let skills = [
@@ -58,6 +58,10 @@ pub fn catalogue() -> Catalogue {
         (
             "accounts",
             json!({ "delete": action("irreversible", "medium", &[]) }),
+        ),
+        (
+            "web",
+            json!({ "fetch": action("read", "low", &["open-world"]) }),
         ),
         ("loans", json!({ "grant": action("write", "high", &[]) })),
         (

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use contracts::manifest::{ActionDefinition, ArtifactFile, Playbook, SkillManifest};
+use contracts::manifest::{ActionDefinition, AmountPointer, ArtifactFile, Playbook, SkillManifest};
 use domain::schema::{self, Spelling};
 use serde_json::Value;
 
@@ -140,8 +140,7 @@ fn action(path: &str, action: &ActionDefinition, room: &mut Room, faults: &mut V
     json_schema(format!("{path}/input"), &action.input, room, faults);
     json_schema(format!("{path}/output"), &action.output, room, faults);
     if let Some(amount) = &action.amount {
-        json_pointer(format!("{path}/amount/minor"), &amount.minor, faults);
-        json_pointer(format!("{path}/amount/currency"), &amount.currency, faults);
+        self::amount(&format!("{path}/amount"), amount, faults);
     }
     for (name, pointer) in &action.visible {
         json_pointer(format!("{path}/visible/{name}"), pointer, faults);
@@ -176,6 +175,43 @@ fn action(path: &str, action: &ActionDefinition, room: &mut Room, faults: &mut V
         if !holds {
             faults.push(Fault::Limit {
                 path: format!("{path}/{member}"),
+                expected,
+            });
+        }
+    }
+}
+
+fn amount(path: &str, amount: &AmountPointer, faults: &mut Vec<Fault>) {
+    for (field, pointer) in [
+        ("minor", &amount.minor),
+        ("decimal", &amount.decimal),
+        ("currency", &amount.currency),
+    ] {
+        if let Some(pointer) = pointer {
+            json_pointer(format!("{path}/{field}"), pointer, faults);
+        }
+    }
+    let is_code = |code: &String| code.len() == 3 && code.bytes().all(|b| b.is_ascii_uppercase());
+    for (field, holds, expected) in [
+        (
+            "minor",
+            amount.minor.is_some() != amount.decimal.is_some(),
+            "a JSON pointer, unless `decimal` is specified instead",
+        ),
+        (
+            "currency",
+            amount.currency.is_some() || amount.default_currency.is_some(),
+            "a JSON pointer, unless `defaultCurrency` is specified",
+        ),
+        (
+            "defaultCurrency",
+            amount.default_currency.as_ref().is_none_or(is_code),
+            "an ISO 4217 code such as `USD`",
+        ),
+    ] {
+        if !holds {
+            faults.push(Fault::Limit {
+                path: format!("{path}/{field}"),
                 expected,
             });
         }

@@ -1,0 +1,217 @@
+//! Cautious guesses about a tool from its name and inputs: whether it moves money, and whether a
+//! read can carry data to an outside party. A reviewer confirms them before signing.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use contracts::manifest::{ActionDefinition, AmountPointer, DeclaredRisk, Effect, OPEN_WORLD};
+use domain::schema::{join, types};
+use serde_json::Value;
+
+/// The deepest input field that is inspected, and the most schemas that are visited for one action.
+const DEPTH_MAX: usize = 5;
+const VISITS_MAX: usize = 20_000;
+
+/// Words that indicate a payment even without an amount: a refund without one refunds everything.
+const PAYING: &str = "pay refund payout withdraw withdrawal topup";
+
+/// Words that indicate a payment if the inputs contain an amount.
+const PAYMENTS: &str = "payment charge transfer capture authorize reauthorize purchase order \
+                        checkout deposit donate donation debit credit transaction money fund";
+
+/// Words for operations that have a price but move no money.
+const PRICING: &str = "price pricing plan product coupon quote estimate calculation template";
+
+/// Words for operations that only look at or annotate a payment.
+const BOOKKEEPING: &str = "get list search find update cancel delete";
+
+const LOCATORS: &str = "url uri href link endpoint host hostname domain website webhook";
+
+/// Adjusts the proposed effect, labels and amount of an action. `name` is any text that names the
+/// tool, and `open_world` is true if the tool declares that it reaches arbitrary outside parties.
+pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
+    let objects = objects(&action.input);
+    if action.effect == Effect::Read {
+        let mut fields = objects.iter().flat_map(|object| &object.fields);
+        if open_world || fields.any(|(name, schemas)| is_locator(name, schemas)) {
+            action.labels.insert(OPEN_WORLD.to_owned());
+        }
+        return;
+    }
+    let name = words(name);
+    let amounts = || objects.iter().flat_map(amounts);
+    let is_payment = if amounts().next().is_some() {
+        let has_currency = amounts().any(|amount| amount.currency.is_some());
+        has_any(&name, PAYING)
+            || has_any(&name, PAYMENTS)
+            || (has_currency && !has_any(&name, PRICING))
+    } else {
+        has_any(&name, PAYING) && !has_any(&name, BOOKKEEPING)
+    };
+    if !is_payment {
+        return;
+    }
+    action.amount = total(&objects);
+    action.risk = action.risk.max(DeclaredRisk::Medium);
+    // An action has one effect, so a label keeps the rules of the other one in force.
+    match action.effect {
+        Effect::Irreversible => drop(action.labels.insert("money".to_owned())),
+        Effect::External => drop(action.labels.insert("external".to_owned())),
+        Effect::Read | Effect::Write | Effect::Money => {}
+    }
+    action.effect = action.effect.max(Effect::Money);
+}
+
+/// An object in the inputs, with every schema that describes each of its fields.
+struct Object<'a> {
+    pointer: String,
+    depth: usize,
+    is_in_list: bool,
+    fields: BTreeMap<&'a str, Vec<&'a Value>>,
+}
+
+/// The objects in the inputs, outermost first.
+fn objects(root: &Value) -> Vec<Object<'_>> {
+    let mut visits = VISITS_MAX;
+    let mut found = Vec::new();
+    let start = alternatives(root, root, &mut visits);
+    let mut queue = VecDeque::from([(String::new(), 0, false, start)]);
+    while let Some((pointer, depth, is_in_list, schemas)) = queue.pop_front() {
+        let mut fields: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
+        let mut items = Vec::new();
+        for schema in schemas {
+            let properties = schema.get("properties").and_then(Value::as_object);
+            for (name, field) in properties.into_iter().flatten() {
+                let described = alternatives(root, field, &mut visits);
+                fields.entry(name).or_default().extend(described);
+            }
+            if let Some(item) = schema.get("items") {
+                items.extend(alternatives(root, item, &mut visits));
+            }
+        }
+        if depth < DEPTH_MAX {
+            for (name, schemas) in &fields {
+                queue.push_back((join(&pointer, name), depth + 1, is_in_list, schemas.clone()));
+            }
+            if !items.is_empty() {
+                queue.push_back((join(&pointer, "0"), depth + 1, true, items));
+            }
+        }
+        found.push(Object {
+            pointer,
+            depth,
+            is_in_list,
+            fields,
+        });
+    }
+    found
+}
+
+/// A schema and those that it references or is composed of.
+fn alternatives<'a>(root: &'a Value, schema: &'a Value, visits: &mut usize) -> Vec<&'a Value> {
+    let mut found: Vec<&Value> = Vec::new();
+    let mut pending = vec![schema];
+    while let Some(schema) = pending.pop().filter(|_| *visits > 0) {
+        *visits -= 1;
+        if found.iter().any(|seen| std::ptr::eq(*seen, schema)) {
+            continue;
+        }
+        found.push(schema);
+        let reference = schema.get("$ref").and_then(Value::as_str);
+        pending.extend(reference.and_then(|it| root.pointer(it.strip_prefix('#')?)));
+        for keyword in ["allOf", "anyOf", "oneOf"] {
+            let parts = schema.get(keyword).and_then(Value::as_array);
+            pending.extend(parts.into_iter().flatten());
+        }
+    }
+    found
+}
+
+fn is_locator(name: &str, schemas: &[&Value]) -> bool {
+    let has_format = schemas.iter().any(|schema| {
+        let format = schema.get("format").and_then(Value::as_str);
+        format.is_some_and(|it| it.starts_with("ur") || it.starts_with("iri") || it == "hostname")
+    });
+    let mut kinds = schemas.iter().flat_map(|schema| types(schema)).peekable();
+    let may_be_text = kinds.peek().is_none() || kinds.any(|it| matches!(it, "string" | "array"));
+    let last = words(name).pop();
+    has_format || (may_be_text && has_any(last.as_slice(), LOCATORS))
+}
+
+/// The amount that an action moves, if exactly one field is the evident candidate. A single item
+/// of a list, or one of several amounts, would understate the total.
+fn total(objects: &[Object<'_>]) -> Option<AmountPointer> {
+    let outermost = objects.iter().find(|it| !amounts(it).is_empty())?.depth;
+    let peers = objects.iter().filter(|object| object.depth == outermost);
+    let mut candidates = peers.flat_map(|object| {
+        let amounts = amounts(object).into_iter();
+        amounts.map(|amount| (object.is_in_list, amount))
+    });
+    match (candidates.next(), candidates.next()) {
+        (Some((false, amount)), None) if amount.currency.is_some() => Some(amount),
+        _ => None,
+    }
+}
+
+/// The fields of an object that contain an amount. `currency` is absent if the object has none.
+fn amounts(object: &Object<'_>) -> Vec<AmountPointer> {
+    let currency = object.fields.keys().find(|name| {
+        matches!(
+            words(name).concat().as_str(),
+            "currency" | "currencycode" | "currencyisocode"
+        )
+    });
+    let parent = words(object.pointer.rsplit('/').next().unwrap_or_default());
+    let is_surcharge = has_any(&parent, "fee tax tip discount shipping");
+    let candidates = object.fields.iter().filter_map(|(name, schemas)| {
+        let name_words = words(name);
+        let is_amount = match name_words.concat().as_str() {
+            "amount" | "amountcents" | "amountincents" | "amountminor" | "amounttocapture"
+            | "totalamount" | "chargeamount" => true,
+            "value" | "total" | "minor" | "cents" | "sum" => currency.is_some(),
+            _ => false,
+        };
+        let kinds: Vec<&str> = schemas.iter().flat_map(|schema| types(schema)).collect();
+        let is_scalar = ["integer", "number", "string"].map(|kind| kinds.contains(&kind));
+        if is_surcharge || !is_amount || !is_scalar.contains(&true) {
+            return None;
+        }
+        let descriptions = schemas.iter().filter_map(|it| it.get("description"));
+        let descriptions = descriptions.filter_map(Value::as_str).flat_map(words);
+        let hints: Vec<String> = name_words.into_iter().chain(descriptions).collect();
+        let is_minor = match is_scalar {
+            [true, _, _] => has_any(&hints, "cent minor") || !has_any(&hints, "dollar euro major"),
+            [false, true, _] => has_any(&hints, "cent minor"),
+            [false, false, _] => false,
+        };
+        let pointer = join(&object.pointer, name);
+        Some(AmountPointer {
+            minor: is_minor.then(|| pointer.clone()),
+            decimal: (!is_minor).then_some(pointer),
+            currency: currency.map(|name| join(&object.pointer, name)),
+            default_currency: None,
+        })
+    });
+    candidates.collect()
+}
+
+/// Whether one of the words is in a space-separated list, in the singular or the plural.
+fn has_any(words: &[String], list: &str) -> bool {
+    words.iter().any(|word| {
+        let singular = word.strip_suffix('s').unwrap_or(word);
+        list.split(' ').any(|listed| listed == singular)
+    })
+}
+
+/// The lower-case words of a name in camel case, snake case or a path.
+fn words(name: &str) -> Vec<String> {
+    let mut spaced = String::new();
+    let mut follows_lower = false;
+    for c in name.chars() {
+        if c.is_uppercase() && follows_lower {
+            spaced.push(' ');
+        }
+        follows_lower = c.is_lowercase();
+        spaced.push(if c.is_alphabetic() { c } else { ' ' });
+    }
+    spaced.split_whitespace().map(str::to_lowercase).collect()
+}
