@@ -16,8 +16,8 @@ pub mod proposal;
 pub mod remote;
 pub mod serving;
 
-/// The largest output in bytes. The executor takes answers of 1 MiB, with everything around the output.
-pub const OUTPUT_BYTES_MAX: usize = 1_000_000;
+/// The largest output in bytes. A reply has room for a native result of the same size.
+pub const OUTPUT_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX / 2;
 
 /// Gives the HTTP clients of tests their cryptography, as the command does for its own.
 #[cfg(test)]

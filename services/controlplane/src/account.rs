@@ -7,7 +7,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::{executor::StepBlocked, planner::PlanCompiled},
-    facts::{Actor, StepVerdict, facts_digest},
+    facts::{Actor, StepVerdict, is_digest_of},
     ids::{BlockId, StepId},
     operations::execution::{ExecutionRecord, StepSummary},
     plan::{RiskTier, Verdict},
@@ -256,7 +256,7 @@ impl<'a> Reading<'a> {
             return;
         };
         let inputs = binding::resolve(&planned.with, |id| self.outputs.get(id).copied());
-        if let Some(inputs) = inputs.ok().filter(|it| facts_digest(it) == digest) {
+        if let Some(inputs) = inputs.ok().filter(|it| is_digest_of(&digest, it)) {
             self.inputs.insert(digest, inputs);
         }
     }

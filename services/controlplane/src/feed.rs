@@ -22,9 +22,8 @@ const REOPEN_AFTER_MIN: Duration = Duration::from_millis(100);
 /// The longest pause before a feed that has no end is opened again.
 const REOPEN_AFTER_MAX: Duration = Duration::from_secs(5);
 
-/// The longest event in a feed. A payload has at most 256 KiB on the wire, but may be several times
-/// longer in JSON.
-const BLOCK_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// The longest event in a feed. A stored payload may be longer in JSON.
+const BLOCK_BYTES_MAX: usize = 2 * journal::object::OBJECT_BYTES_MAX;
 
 /// A `CloudEvent` as the API sends it.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 use contracts::{
     canonical::Digest,
     event::EventName,
-    facts::{Actor, StepFacts, facts_digest},
+    facts::{Actor, StepFacts, is_digest_of},
     ids::{ExecutionId, StepId},
     manifest::Effect,
     operations::{
@@ -21,6 +21,7 @@ use contracts::{
     problem::Code,
     registry::OperationName,
 };
+use domain::binding::{self, Forms};
 use host::clock::{Ambient as _, System};
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -437,7 +438,7 @@ pub fn seen_in(entries: &[TraceEntry], step: &StepId, digest: &Digest) -> Result
         .iter()
         .rev()
         .filter_map(|entry| inputs_in(entry, step));
-    let Some(inputs) = candidates.find(|inputs| facts_digest(inputs) == *digest) else {
+    let Some(inputs) = candidates.find(|inputs| is_digest_of(digest, inputs)) else {
         return Err(Failure::Unsuccessful(format!(
             "the record of `{step}` holds no inputs with the digest {digest}, so nobody can know \
              what the vote is about: nothing was voted; `execution cancel` ends the run"
@@ -448,10 +449,7 @@ pub fn seen_in(entries: &[TraceEntry], step: &StepId, digest: &Digest) -> Result
         .rev()
         .find_map(|entry| facts_in(entry, step))
         .and_then(|facts| StepFacts::deserialize(facts).ok());
-    Ok(Seen {
-        inputs: inputs.clone(),
-        facts,
-    })
+    Ok(Seen { inputs, facts })
 }
 
 /// The facts about a step in an entry: from a verdict on the step, or from the verdict on the plan.
@@ -467,11 +465,11 @@ fn facts_in<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
     None
 }
 
-fn inputs_in<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
+fn inputs_in(entry: &TraceEntry, step: &StepId) -> Option<Value> {
     let payload = entry.payload.as_ref()?;
     let name = EventName::parse(entry.event.as_deref()?)?;
     if name == EventName::StepProposed && entry.step_id.as_ref() == Some(step) {
-        return payload.get("inputs");
+        return payload.get("inputs").cloned();
     }
     if name == EventName::PlanCompiled {
         let steps = payload.get("plan")?.get("steps")?.as_array()?;
@@ -479,7 +477,7 @@ fn inputs_in<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
         let found = steps
             .iter()
             .find(|step| step.get("id").and_then(Value::as_str) == id);
-        return found?.get("with");
+        return Some(binding::known_part(Forms::All, found?.get("with")?));
     }
     None
 }

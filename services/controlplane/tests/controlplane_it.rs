@@ -54,6 +54,8 @@ mod overhearing;
 /// The reference contract, read by the same code as in the tests of `contracts`.
 #[path = "../../../shared/contracts/tests/contracts/reference/fixture.rs"]
 mod reference;
+#[path = "controlplane_it/released.rs"]
+mod released;
 #[path = "controlplane_it/ruling.rs"]
 mod ruling;
 #[path = "controlplane_it/serving.rs"]
@@ -70,6 +72,8 @@ mod staying_up;
 mod two_workspaces;
 #[path = "controlplane_it/users.rs"]
 mod users;
+#[path = "controlplane_it/values.rs"]
+mod values;
 #[path = "controlplane_it/watching.rs"]
 mod watching;
 #[path = "controlplane_it/world.rs"]

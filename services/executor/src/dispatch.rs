@@ -1,13 +1,16 @@
 //! An attempt to run a step: the call of its skill, and its outcome.
 //!
 //! * [`asking`]: repeated requests to the worker
+//! * [`chunks`]: one request and its reply, in chunks if they are large
+//! * [`reply`]: what a worker's reply means
 
 mod asking;
+mod chunks;
+mod reply;
 
 use std::sync::Arc;
 
 use contracts::{
-    canonical::reading::Reader,
     events::executor::{EffectOutcome, StepStarted},
     ids::{EventId, WorkspaceId},
     plan::PlanStep,
@@ -15,14 +18,13 @@ use contracts::{
 };
 use domain::{
     catalogue::{Builtin, Catalogue, EntryPoint},
-    execution::ending::{
-        ACCEPTED_MS_DEFAULT, CALL_LOST, CODE_CHARS_MAX, FACTS_CHANGED, Failure, MESSAGE_CHARS_MAX,
-        Outcome, workers_code,
+    execution::{
+        ending::{CALL_LOST, FACTS_CHANGED, Failure, Outcome, Returned},
+        rules::Rules,
     },
 };
 use host::{clock::Ambient, failpoint};
 use journal::{Journal, request::RequestError};
-use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;
 use telemetry::{
     metrics::{Metrics, driving::Brought},
@@ -34,9 +36,6 @@ use telemetry::{
     },
 };
 use tokio::time::Instant;
-
-/// The maximum size of a skill's answer in bytes. Outputs are stored in the log.
-const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
 /// Everything that an attempt needs. All of it was decided and stored before.
 pub struct Call {
@@ -140,13 +139,15 @@ impl Call {
             );
         };
         let answered = match &skill.entry_point {
-            EntryPoint::Builtin(Builtin::Echo) => Ok(Done::With(self.inputs.clone())),
+            EntryPoint::Builtin(Builtin::Echo) => Ok(Done::With(self.inputs.clone().into())),
             // A wait needs no call. Its end is decided from the time.
             EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => std::future::pending().await,
             EntryPoint::Nats(name) => self.call(name).await,
         };
         match answered {
-            Ok(Done::With(output)) => Outcome::of_output(Some(skill), &self.step, output),
+            Ok(Done::With(returned)) => {
+                Outcome::of_output(Rules::NEWEST, Some(skill), &self.step, returned)
+            }
             Ok(Done::Later { within_ms }) => Outcome::Accepted { within_ms },
             Err(failure) => Outcome::Failed(failure),
         }
@@ -161,6 +162,7 @@ fn unreachable(error: &RequestError, outcome: EffectOutcome) -> Failure {
         outcome,
         // The call is repeated as soon as it can be sent.
         unsent: outcome == EffectOutcome::NotDone,
+        native: None,
     }
 }
 
@@ -173,6 +175,7 @@ fn unreadable() -> Failure {
         retryable: false,
         outcome: EffectOutcome::Unknown,
         unsent: false,
+        native: None,
     }
 }
 
@@ -207,7 +210,7 @@ pub fn impossible(message: &str) -> Outcome {
 
 /// The successful result of a call.
 enum Done {
-    With(Value),
+    With(Returned),
     /// The worker will report the result later.
     Later {
         within_ms: u64,
@@ -222,92 +225,9 @@ enum Answered {
     Ended,
 }
 
-/// The answer of a worker. It has exactly one of these members.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-enum WorkerReply {
-    Output(Value),
-    Error(WorkerError),
-    InProgress(IgnoredAny),
-    Accepted(Accepted),
-}
-
-/// The step will be completed later, by the holder of the token.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Accepted {
-    #[serde(default)]
-    expires_after_ms: Option<u64>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct WorkerError {
-    code: String,
-    #[serde(default)]
-    message: Option<String>,
-    #[serde(default)]
-    retryable: bool,
-    #[serde(default)]
-    may_have_been_done: bool,
-}
-
-fn read(payload: &[u8]) -> Result<Answered, Failure> {
-    let invalid = |message: String| Failure {
-        code: "INVALID_REPLY".to_owned(),
-        message: Some(message),
-        retryable: false,
-        outcome: EffectOutcome::Unknown,
-        unsent: false,
-    };
-    if payload.len() > ANSWER_BYTES_MAX {
-        return Err(invalid(format!(
-            "the answer has {} bytes; at most {ANSWER_BYTES_MAX} are taken",
-            payload.len()
-        )));
-    }
-    let answer = Reader::ANSWER
-        .value(payload)
-        .map_err(|error| invalid(error.to_string()))?;
-    match serde_json::from_value(answer) {
-        Ok(WorkerReply::Output(output)) => match contracts::canonical::check(&output) {
-            Ok(()) => Ok(Answered::Done(Done::With(output))),
-            Err(error) => Err(invalid(error.to_string())),
-        },
-        Ok(WorkerReply::Error(error)) => Err(Failure {
-            code: workers_code(&error.code)
-                .chars()
-                .take(CODE_CHARS_MAX)
-                .collect(),
-            message: error
-                .message
-                .map(|text| text.chars().take(MESSAGE_CHARS_MAX).collect()),
-            retryable: error.retryable,
-            // A worker that reports an error states that the effect has not happened, unless it says
-            // that it cannot tell.
-            outcome: if error.may_have_been_done {
-                EffectOutcome::Unknown
-            } else {
-                EffectOutcome::NotDone
-            },
-            unsent: false,
-        }),
-        Ok(WorkerReply::InProgress(_)) => Ok(Answered::InProgress),
-        Ok(WorkerReply::Accepted(accepted)) => Ok(Answered::Done(Done::Later {
-            within_ms: accepted.expires_after_ms.unwrap_or(ACCEPTED_MS_DEFAULT),
-        })),
-        Err(error) => Err(invalid(format!(
-            "the answer is not `output`, `error`, `inProgress` or `accepted`: {error}"
-        ))),
-    }
-}
-
 fn failed(code: &str, message: &str, retryable: bool, outcome: EffectOutcome) -> Outcome {
     Outcome::Failed(Failure {
-        code: code.to_owned(),
-        message: Some(message.chars().take(MESSAGE_CHARS_MAX).collect()),
         retryable,
-        outcome,
-        unsent: false,
+        ..Failure::permanent(code, message, outcome)
     })
 }

@@ -32,7 +32,7 @@ use crate::{
     answer::{created, done, path_of},
     call::Call,
     correct, event, execution, hold, incident, intent, many, message, notice, plan, policy,
-    resolve, run, schedule, skill, step,
+    resolve, run, schedule, size, skill, step,
 };
 
 pub(crate) fn routes(intake: Arc<Intake>) -> Router {
@@ -87,7 +87,13 @@ async fn carry_out(
     }
     let (parts, body) = request.into_parts();
     let mut admitted = intake.door.admit(&Caller::of(&parts)).await?;
-    let mut input = admitted.object(&parts.headers, body).await?;
+    let mut input = if size::carries_values(operation) {
+        let input = admitted.large_object(&parts.headers, body).await?;
+        size::check(operation, &input)?;
+        input
+    } else {
+        admitted.object(&parts.headers, body).await?
+    };
     for (member, value) in named {
         let other = input.insert(member.clone(), value.clone());
         if other.is_some_and(|other| other != value) {

@@ -12,6 +12,7 @@
 //! * [`api`]: turns HTTP requests into commands
 //! * [`call`], [`answer`]: what a command is given, and how it is answered
 //! * [`backlog`]: limits how many executions may wait to be begun
+//! * `size`: which parts of a request may be large
 //! * [`commit`]: loads, decides and appends, and decides again after a conflict
 //! * [`history`]: the events of one aggregate, with their fold
 //! * [`queue`]: lets requests for one aggregate wait for each other
@@ -47,6 +48,7 @@ mod refusal;
 mod resolve;
 mod run;
 mod schedule;
+mod size;
 mod skill;
 mod step;
 

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use contracts::{
-    canonical,
     event::Event,
     events::intake::{Resolution, StepResolved},
     ids::{RunId, StepId},
@@ -83,16 +82,11 @@ fn check(input: &ResolveInput) -> Result<(), Problem> {
         findings.push(finding(path.to_owned(), code, why));
     };
     match (&input.output, input.resolution) {
-        (Some(output), Resolution::Done) => {
-            if let Err(error) = canonical::check(output) {
-                found("/output", INVALID_VALUE, error.to_string());
-            }
-        }
         (Some(_), Resolution::NotDone | Resolution::Retry) => {
             let why = "only a step that was done has an output";
             found("/output", UNKNOWN_MEMBER, why.to_owned());
         }
-        (None, _) => {}
+        (Some(_), Resolution::Done) | (None, _) => {}
     }
     if input.reason.trim().is_empty() {
         found("/reason", INVALID_VALUE, "say how you know".to_owned());

@@ -1,7 +1,7 @@
 //! `controlPlane.execution.step.report`: the end of a step that is completed later.
 
 use contracts::{
-    canonical::{self, Digest},
+    canonical::Digest,
     event::Event,
     events::intake::ReportedOutcome,
     operations::step::{ReportInput, ReportOutput},
@@ -12,7 +12,7 @@ use domain::execution::{
     ending::{CODE_CHARS_MAX, MESSAGE_CHARS_MAX},
     intake::{self, Failed, Report},
 };
-use edge::http::input::{INVALID_VALUE, MISSING_MEMBER, UNKNOWN_MEMBER, finding, invalid};
+use edge::http::input::{MISSING_MEMBER, UNKNOWN_MEMBER, finding, invalid};
 use serde_json::Value;
 
 use crate::{
@@ -63,10 +63,7 @@ fn result(input: ReportInput) -> Result<Result<Value, Failed>, Problem> {
             odd(input.error.is_some(), "/error", why);
             odd(input.retryable.is_some(), "/retryable", why);
             let path = "/output".to_owned();
-            let invalid = input.output.as_ref().map(canonical::check);
-            if let Some(Err(error)) = invalid {
-                findings.push(finding(path, INVALID_VALUE, error.to_string()));
-            } else if input.output.is_none() {
+            if input.output.is_none() {
                 let why = "what the action's output schema describes".to_owned();
                 findings.push(finding(path, MISSING_MEMBER, why));
             }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    canonical::{Digest, NotCanonical},
+    canonical::{Digest, NotCanonical, Version},
     limit::{InputType, Limit},
     plan::Finding,
     time::Timestamp,
@@ -122,7 +122,7 @@ impl Bundle {
     }
 
     pub fn hash(&self) -> Result<Digest, NotCanonical> {
-        Digest::of_json(self)
+        Version::SafeIntegers.digest(self)
     }
 }
 

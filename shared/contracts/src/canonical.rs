@@ -1,7 +1,7 @@
-//! RFC 8785 JSON and SHA-256: the bytes of everything that is hashed.
+//! Canonical JSON and SHA-256: the bytes of everything that is hashed.
 //!
-//! This module is stricter than the RFC in one point: a number must be an integer within ±2⁵³, or a
-//! finite number that is not integral. Other readers would silently round larger integers.
+//! The encoding is RFC 8785, except for integers beyond ±2⁵³. The RFC rounds them to doubles, so two
+//! different ids could have the same digest. [`Version`] defines what happens to them instead.
 //!
 //! * [`reading`]: incoming JSON, parsed the same way at every entry point
 
@@ -9,7 +9,6 @@ use std::{fmt, io, str::FromStr};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use self::writing::Writing;
@@ -25,6 +24,47 @@ pub struct Digest([u8; 32]);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a digest is 64 lower-case hexadecimal digits")]
 pub struct InvalidDigest;
+
+/// The version of the canonical encoding. Both produce the same bytes for every value that the first
+/// accepts, so a digest never changes with the version.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Version {
+    /// Version 1, used by rules 1 and 2: whole numbers beyond ±2⁵³ are rejected.
+    SafeIntegers,
+    /// Version 2: 64-bit integers are written with all their digits, and large doubles as in RFC 8785.
+    #[default]
+    Lossless,
+}
+
+impl Version {
+    /// The version that belongs to a version of the rules.
+    pub const fn of_rules(rules: u32) -> Self {
+        if rules < 3 {
+            Self::SafeIntegers
+        } else {
+            Self::Lossless
+        }
+    }
+
+    /// The canonical bytes of anything that serialises to JSON.
+    pub fn to_bytes<T: Serialize + ?Sized>(self, value: &T) -> Result<Vec<u8>, NotCanonical> {
+        let mut writing = Writing::new(self);
+        // The formatter keeps the output in `out`, so nothing has to reach the writer.
+        let mut serializer = serde_json::Serializer::with_formatter(io::sink(), &mut writing);
+        match value.serialize(&mut serializer) {
+            Ok(()) => Ok(writing.out),
+            Err(error) => Err(writing.refused.unwrap_or_else(|| NotCanonical {
+                path: String::new(),
+                number: error.to_string(),
+            })),
+        }
+    }
+
+    /// Digest of the canonical JSON of `value`.
+    pub fn digest<T: Serialize + ?Sized>(self, value: &T) -> Result<Digest, NotCanonical> {
+        Ok(Digest::of(&self.to_bytes(value)?))
+    }
+}
 
 /// A value that has no canonical form.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -128,24 +168,9 @@ impl JsonSchema for Digest {
     }
 }
 
-/// The canonical bytes of anything that serialises to JSON.
+/// The canonical bytes of anything that serialises to JSON, in the newest version.
 pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, NotCanonical> {
-    let mut writing = Writing::default();
-    writing.out.reserve(512);
-    // The formatter keeps the output in `out`, so nothing has to reach the writer.
-    let mut serializer = serde_json::Serializer::with_formatter(io::sink(), &mut writing);
-    match value.serialize(&mut serializer) {
-        Ok(()) => Ok(writing.out),
-        Err(error) => Err(writing.refused.unwrap_or_else(|| NotCanonical {
-            path: String::new(),
-            number: error.to_string(),
-        })),
-    }
-}
-
-/// Checks that every number in `value` has a canonical form.
-pub fn check(value: &Value) -> Result<(), NotCanonical> {
-    to_bytes(value).map(drop)
+    Version::Lossless.to_bytes(value)
 }
 
 /// A finite number as ECMAScript's `Number::toString` writes it.

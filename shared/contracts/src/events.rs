@@ -7,7 +7,7 @@
 /// The version of the deciders in this build. It is raised when a decision on the same state and
 /// input comes out differently. Services decide by this version. Replay decides each event by the
 /// version that the event names, so the deciders keep the differences between versions for ever.
-pub const RULES: u32 = 2;
+pub const RULES: u32 = 3;
 
 /// Declares payload structs, with their derives, camel-case names and the field `rules`.
 macro_rules! payload {

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 pub use self::approval::{ApprovalRule, Deputy, DeputyPeriod, Eligible};
 use crate::{
-    canonical::{self, Digest},
+    canonical::{self, Digest, Version},
     ids::{ActionName, Pin, PrincipalId, StepId},
     limit::{LimitStanding, LocalTime, VisibleInputs},
     manifest::{DeclaredRisk, Effect},
@@ -238,12 +238,25 @@ pub struct StepVerdict {
 }
 
 /// The digest of the facts that an event was decided on. The event carries it.
+///
+/// Stored events depend on this form, in which integers beyond ±2⁵³ are hashed as strings. Use
+/// [`value_digest`] for inputs and outputs.
 pub fn facts_digest<T: Serialize>(facts: &T) -> Digest {
-    Digest::of_json(facts).unwrap_or_else(|_| {
-        // Only an inexact number has no canonical form. Its text is hashed instead.
+    Version::SafeIntegers.digest(facts).unwrap_or_else(|_| {
         let value = serde_json::to_value(facts).unwrap_or_default();
         Digest::of_json(&("inexact", as_texts(value))).unwrap_or_else(|_| Digest::of(b"inexact"))
     })
+}
+
+/// The digest of a step's inputs or output. Different values never have the same one.
+pub fn value_digest(value: &Value) -> Digest {
+    // Every JSON value has a lossless canonical form.
+    Digest::of(&canonical::to_bytes(value).unwrap_or_default())
+}
+
+/// Returns whether a recorded digest is that of these inputs, under any version of the rules.
+pub fn is_digest_of(digest: &Digest, inputs: &Value) -> bool {
+    value_digest(inputs) == *digest || facts_digest(inputs) == *digest
 }
 
 fn as_texts(value: Value) -> Value {
@@ -253,7 +266,7 @@ fn as_texts(value: Value) -> Value {
             let members = members.into_iter();
             members.map(|(key, item)| (key, as_texts(item))).collect()
         }
-        number @ Value::Number(_) if canonical::check(&number).is_err() => {
+        number @ Value::Number(_) if Version::SafeIntegers.to_bytes(&number).is_err() => {
             Value::String(number.to_string())
         }
         other @ (Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_)) => other,

@@ -14,6 +14,7 @@
 //! * [`draft`]: the form of a plan draft, for whoever writes one
 //! * [`operations`], [`problem`]: commands and queries, and their error answers
 //! * [`registry`]: all of them in one table, with grants, errors, capabilities
+//! * [`size`]: size limits of inputs and results
 //! * [`wording`]: text for people
 
 pub mod bundle;
@@ -35,6 +36,7 @@ pub mod problem;
 pub mod record;
 pub mod registry;
 pub mod schedule;
+pub mod size;
 pub mod subject;
 mod text;
 pub mod time;

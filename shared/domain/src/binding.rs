@@ -218,7 +218,7 @@ fn read(forms: Forms, key: &str, members: &Map<String, Value>) -> Result<Binding
 /// Reads plain data. A worker cannot tell a secret that the plan names from data that look the
 /// same, and policy would not know that the step is given one.
 fn literal(value: &Value) -> Result<Binding, Malformed> {
-    if any_member(value, &|name| name == "$secret") {
+    if holds_secret(value) {
         return Err(Malformed(
             "a member `$secret` cannot be plain data: the worker would put a secret there"
                 .to_owned(),
@@ -304,6 +304,11 @@ pub fn plain(value: &Value) -> Value {
 /// Returns whether a member begins with `$`, at any depth.
 fn holds_reference(value: &Value) -> bool {
     any_member(value, &|name| name.starts_with('$'))
+}
+
+/// Returns whether a field is named `$secret`, at any depth.
+pub(crate) fn holds_secret(value: &Value) -> bool {
+    any_member(value, &|name| name == "$secret")
 }
 
 fn any_member(value: &Value, is_it: &impl Fn(&str) -> bool) -> bool {

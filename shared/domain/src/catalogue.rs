@@ -482,7 +482,9 @@ pub const WAIT_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1000;
 /// Reads the duration of a `core.wait` from its inputs. A plan encodes `1000.0` and `1000` as the
 /// same bytes, so both mean the same duration.
 pub(crate) fn wait_ms(inputs: &Value) -> Option<u64> {
-    let canonical = canonical::to_bytes(inputs.get("ms")?).ok()?;
+    let canonical = canonical::Version::SafeIntegers
+        .to_bytes(inputs.get("ms")?)
+        .ok()?;
     std::str::from_utf8(&canonical).ok()?.parse().ok()
 }
 

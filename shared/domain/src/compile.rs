@@ -160,7 +160,7 @@ pub fn compile_by(
     let needs = undoing::Needs::of(&resolved);
     for step in &resolved {
         let check = |findings: &mut Findings| {
-            inputs::check(step, &resolved, rules.forms(), &reported, findings);
+            inputs::check(step, &resolved, rules, &reported, findings);
             conditions::check(step, &resolved, params.as_ref(), findings);
             undoing::check(step, &needs, findings);
         };
@@ -170,6 +170,7 @@ pub fn compile_by(
         }
     }
     by_item.tell(&steps, &mut findings);
+    inputs::check_total(&resolved, rules, &mut findings);
     let facts_digest = facts_digest(&read);
     let refused = |findings: Findings| Refused {
         findings: findings.into_sorted(),
@@ -184,7 +185,7 @@ pub fn compile_by(
     steps.sort_by(|a, b| a.id.cmp(&b.id));
     let pins: BTreeSet<Pin> = steps.iter().map(|step| step.uses.clone()).collect();
     let plan = Plan { steps };
-    match plan.hash() {
+    match rules.canonical().digest(&plan) {
         Ok(hash) => Ok(Compiled {
             hash,
             plan,

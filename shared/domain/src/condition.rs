@@ -18,7 +18,7 @@ use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
 use contracts::{ids::StepId, plan::Condition};
 
-use crate::binding::Given;
+use crate::{binding::Given, execution::rules::Rules};
 
 pub mod check;
 mod evaluation;
@@ -64,10 +64,24 @@ pub fn holds<'a>(
     condition: &Condition,
     given: impl Fn(&StepId) -> Option<Given<'a>>,
 ) -> Result<bool, String> {
+    holds_by(Rules::NEWEST, condition, given)
+}
+
+/// Like [`holds`], under the given rules.
+pub fn holds_by<'a>(
+    rules: Rules,
+    condition: &Condition,
+    given: impl Fn(&StepId) -> Option<Given<'a>>,
+) -> Result<bool, String> {
     if condition.engine != ENGINE {
         let engine = condition.engine;
         return Err(format!("this version does not know engine {engine} of it"));
     }
     let parsed = parse(&condition.cel).map_err(|error| error.to_string())?;
-    evaluation::holds(&parsed.expression, condition, given)
+    evaluation::holds(
+        &parsed.expression,
+        condition,
+        rules.exact_conditions(),
+        given,
+    )
 }

@@ -8,7 +8,10 @@
 use std::collections::BTreeMap;
 
 use contracts::{
-    events::{intake::StepResolved, planner::RejectionCause},
+    events::{
+        intake::{StepCorrected, StepResolved},
+        planner::RejectionCause,
+    },
     facts::StepVerdict,
     hold::{HeldSteps, Hold},
     ids::StepId,
@@ -296,6 +299,14 @@ fn resolved(said: &StepResolved) -> Resolved {
     }
 }
 
+fn corrected(correction: &StepCorrected) -> Corrected {
+    Corrected {
+        by: correction.by.person().clone(),
+        at: correction.corrected_at,
+        reason: correction.reason.clone(),
+    }
+}
+
 /// The steps that may have been done, each with an explanation.
 fn in_doubt(known: &Known) -> impl Iterator<Item = (&StepId, String)> {
     let steps = known.steps().into_iter().flatten();
@@ -360,6 +371,7 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         may_resolve: None,
         resolved: None,
         corrected: None,
+        output_deviations: None,
     };
     let Some(step) = step else {
         return summary;
@@ -368,11 +380,7 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
     summary.may_have_been_done = doubt(step);
     summary.may_resolve = may_resolve(known, step).then_some(true);
     summary.resolved = step.resolved.as_deref().map(resolved);
-    summary.corrected = step.corrected.as_deref().map(|it| Corrected {
-        by: it.by.person().clone(),
-        at: it.corrected_at,
-        reason: it.reason.clone(),
-    });
+    summary.corrected = step.corrected.as_deref().map(corrected);
     summary.inputs_digest = inputs_digest(step);
     summary.approval = awaited_votes(known, step).map(approval);
     match &step.state {
@@ -410,7 +418,10 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
                 summary.error_message.clone_from(&failure.error_message);
             }
         }
-        StepState::Completed { .. } => summary.status = StepStatus::Completed,
+        StepState::Completed { deviations, .. } => {
+            summary.status = StepStatus::Completed;
+            summary.output_deviations = u32::try_from(*deviations).ok().filter(|count| *count > 0);
+        }
         StepState::Failed { code, message, .. } => {
             summary.status = StepStatus::Failed;
             summary.error_code = Some(code.clone());

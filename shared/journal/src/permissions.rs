@@ -265,6 +265,8 @@ pub fn worker<'a>(
 ) -> Permissions {
     let skills = names.into_iter();
     let skills = skills.map(|name| skill_subject(workspace, name));
+    // Large calls and replies travel in chunks, one level below the skill's subject.
+    let skills = skills.flat_map(|subject| [format!("{subject}.*"), subject]);
     Permissions {
         publish: vec![ACCOUNT_QUESTION.to_owned()],
         subscribe: skills

@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
+    canonical::Version,
     events::intake::IntentReceived,
     facts::{FACTS_VERSION, Facts, Sighting, StepFacts, TextSignal},
     ids::{ActionName, Pin, StepId, WorkspaceId},
@@ -21,6 +22,7 @@ use contracts::{
 use domain::{
     binding::{self, Forms},
     catalogue::Catalogue,
+    execution::rules::Rules,
 };
 use serde_json::Value;
 
@@ -183,14 +185,23 @@ fn step_facts(
     })
 }
 
+/// Removes the visible inputs that policies did not see under these rules: integers beyond ±2⁵³
+/// before rules 3.
+#[must_use]
+pub fn under_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
+    if rules.canonical() == Version::SafeIntegers {
+        step.inputs.retain(|_, input| {
+            !matches!(input, InputValue::Integer(value) if value.unsigned_abs() > INTEGER_MAX)
+        });
+    }
+    step
+}
+
 /// The inputs that the action makes visible. A value that is unknown, too long or of another type is absent.
 fn visible(action: &ActionDefinition, inputs: &Value) -> VisibleInputs {
     let value = |pointer| match inputs.pointer(pointer)? {
         Value::Bool(value) => Some(InputValue::Boolean(*value)),
-        Value::Number(number) => number
-            .as_i64()
-            .filter(|value| value.unsigned_abs() <= INTEGER_MAX)
-            .map(InputValue::Integer),
+        Value::Number(number) => number.as_i64().map(InputValue::Integer),
         Value::String(text) => {
             (text.len() <= TEXT_BYTES_MAX).then(|| InputValue::String(text.clone()))
         }

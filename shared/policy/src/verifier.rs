@@ -167,11 +167,13 @@ pub fn check_skill(
     let trust = catalogue
         .active_policy(workspace)
         .map_or(&no_trust, |policy| &policy.bundle.trust);
-    let mut report = verify_on(&Runtime::of_rules(rules), asked, trust, now);
+    let runtime = Runtime::of_rules(rules);
+    let signed = skills::canonical::canonical_bytes_in(runtime.canonical, asked.manifest);
+    let mut report = verify_on(&runtime, asked, trust, now);
     claims::check(workspace, state, asked, rules, catalogue, &mut report);
     Checked {
         report,
-        manifest_digest: skills::canonical::digest(asked.manifest).ok(),
+        manifest_digest: signed.ok().map(|bytes| Digest::of(&bytes)),
         trust_digest: trust.digest(),
         catalogue: catalogue.sequence(),
     }

@@ -19,7 +19,7 @@ use domain::{
     catalogue::{Builtin, Catalogue, EntryPoint, InstalledSkill},
     execution::{
         Execution, Known, Run, Step, StepState,
-        ending::{self, Failure, Outcome},
+        ending::{self, Failure, Outcome, Success},
         running::{self, Context},
         steps,
     },
@@ -190,7 +190,7 @@ pub fn completed(
     if let Some(used) = used.as_ref().filter(|used| used.is(Builtin::Echo)) {
         // `echo` runs inside the executor, and returns its input.
         let echoed = steps::inputs(used.run, used.step).unwrap_or(Value::Null);
-        return match end(state, event, &echoed, recorded) {
+        return match end(state, event, &Outcome::completed(echoed), recorded) {
             Ok(event) => Derived::Decision(event),
             Err(refused) => refused_outcome(refused),
         };
@@ -199,10 +199,22 @@ pub fn completed(
         // Only a report can complete the step now.
         return driven(state, recorded, memory);
     }
-    if let Some(misfit) = used.and_then(|used| misfit(&used, &event.output)) {
-        return Derived::Nothing(What::Outcome, misfit);
-    }
-    match end(state, event, &event.output, recorded) {
+    let misfit = used.and_then(|used| misfit(&used, &event.output));
+    let keeps = state
+        .known()
+        .is_some_and(|known| known.rules.keep_invalid_outputs());
+    let deviations = match misfit {
+        // Only the worker knows whether it asked to keep an invalid output.
+        Some(_) if keeps && !event.deviations.is_empty() => event.deviations.clone(),
+        Some(misfit) => return Derived::Nothing(What::Outcome, misfit),
+        None => Vec::new(),
+    };
+    let outcome = Outcome::Completed(Success {
+        output: event.output.clone(),
+        native: event.native.clone(),
+        deviations,
+    });
+    match end(state, event, &outcome, recorded) {
         Ok(event) => Derived::Input(What::Outcome, event),
         Err(refused) => refused_outcome(refused),
     }
@@ -240,20 +252,19 @@ pub fn accepted(state: &Execution, event: &StepAccepted, recorded: &Recorded) ->
 fn end(
     state: &Execution,
     event: &StepCompleted,
-    output: &Value,
+    outcome: &Outcome,
     recorded: &Recorded,
 ) -> Result<Event, ending::Refused> {
-    let outcome = Outcome::Completed(output.clone());
     let (step, attempt) = (&event.step_id, event.attempt);
-    ending::end(state, step, attempt, &outcome, recorded.time())
+    ending::end(state, step, attempt, outcome, recorded.time())
 }
 
 fn refused_outcome(refused: ending::Refused) -> Derived {
     Derived::Nothing(What::Outcome, format!("it is refused: {refused}"))
 }
 
-/// Compares an output with its action. The executor takes no output that the action does not
-/// declare.
+/// Compares an output with its action. The executor rejects or flags an output that does not match
+/// the schema.
 fn misfit(used: &Used<'_>, output: &Value) -> Option<String> {
     let action = used.skill.metadata.actions.get(&used.step.action)?;
     let said = match schema::faults(&action.output, output) {
@@ -299,6 +310,7 @@ pub fn failed(
         retryable: event.retryable,
         outcome: event.outcome,
         unsent: event.unsent,
+        native: event.native.clone(),
     });
     match ending::end(
         state,

@@ -1,11 +1,12 @@
 //! The bytes of a manifest that are signed: its JSON without `signature` and without white space.
 //! Members are in the order in which JavaScript's `JSON.stringify` writes an object whose keys were
-//! inserted in the order of `localeCompare`.
+//! inserted in the order of `localeCompare`. An integer that JavaScript would round is written with all
+//! its digits.
 
 mod order;
 
 use contracts::{
-    canonical::{Digest, ecmascript},
+    canonical::{Digest, Version, ecmascript},
     manifest::SkillManifest,
 };
 use serde_json::{Map, Number, Value};
@@ -28,6 +29,14 @@ pub enum NoCanonicalForm {
 
 /// The bytes that a publisher signs.
 pub fn canonical_bytes(manifest: &SkillManifest) -> Result<Vec<u8>, NoCanonicalForm> {
+    canonical_bytes_in(Version::Lossless, manifest)
+}
+
+/// Like [`canonical_bytes`], in the given version of the encoding.
+pub fn canonical_bytes_in(
+    version: Version,
+    manifest: &SkillManifest,
+) -> Result<Vec<u8>, NoCanonicalForm> {
     let unsigned = SkillManifest {
         signature: None,
         ..manifest.clone()
@@ -36,7 +45,7 @@ pub fn canonical_bytes(manifest: &SkillManifest) -> Result<Vec<u8>, NoCanonicalF
         path: String::new(),
         number: error.to_string(),
     })?;
-    json_bytes(&value)
+    bytes(version, &value)
 }
 
 /// SHA-256 of [`canonical_bytes`]: the digest in a plan's pins.
@@ -46,26 +55,37 @@ pub fn digest(manifest: &SkillManifest) -> Result<Digest, NoCanonicalForm> {
 
 /// The canonical form of any JSON value.
 pub fn json_bytes(value: &Value) -> Result<Vec<u8>, NoCanonicalForm> {
+    bytes(Version::Lossless, value)
+}
+
+fn bytes(version: Version, value: &Value) -> Result<Vec<u8>, NoCanonicalForm> {
     let mut out = String::with_capacity(1024);
-    write(value, &mut String::new(), &mut out)?;
+    write(version, value, &mut String::new(), &mut out)?;
     Ok(out.into_bytes())
 }
 
-fn write(value: &Value, path: &mut String, out: &mut String) -> Result<(), NoCanonicalForm> {
+fn write(
+    version: Version,
+    value: &Value,
+    path: &mut String,
+    out: &mut String,
+) -> Result<(), NoCanonicalForm> {
     match value {
-        Value::Object(members) => return write_object(members, path, out),
+        Value::Object(members) => return write_object(version, members, path, out),
         Value::Array(items) => {
             out.push('[');
             for (index, item) in items.iter().enumerate() {
                 if index > 0 {
                     out.push(',');
                 }
-                within(path, &index.to_string(), |path| write(item, path, out))?;
+                within(path, &index.to_string(), |path| {
+                    write(version, item, path, out)
+                })?;
             }
             out.push(']');
         }
         Value::Number(number) => {
-            let text = number_text(number).ok_or_else(|| NoCanonicalForm::Number {
+            let text = number_text(version, number).ok_or_else(|| NoCanonicalForm::Number {
                 path: path.clone(),
                 number: number.to_string(),
             })?;
@@ -78,6 +98,7 @@ fn write(value: &Value, path: &mut String, out: &mut String) -> Result<(), NoCan
 }
 
 fn write_object(
+    version: Version,
     members: &Map<String, Value>,
     path: &mut String,
     out: &mut String,
@@ -99,9 +120,9 @@ fn write_object(
         if index > 0 {
             out.push(',');
         }
-        write(&Value::String(key.clone()), path, out)?;
+        write(version, &Value::String(key.clone()), path, out)?;
         out.push(':');
-        within(path, key, |path| write(item, path, out))?;
+        within(path, key, |path| write(version, item, path, out))?;
     }
     out.push('}');
     Ok(())
@@ -116,10 +137,13 @@ fn within<T>(path: &mut String, token: &str, then: impl FnOnce(&mut String) -> T
     result
 }
 
-/// The number as JavaScript writes it. An integer that JavaScript would round is refused, because
-/// the signed number would not be the number that others read.
-fn number_text(number: &Number) -> Option<String> {
+/// The number as JavaScript writes it, but never rounded: the signed number must be the one that
+/// others read.
+fn number_text(version: Version, number: &Number) -> Option<String> {
     let text = ecmascript(number.as_f64().filter(|float| float.is_finite())?);
-    let is_integer = number.is_i64() || number.is_u64();
-    (!is_integer || text == number.to_string()).then_some(text)
+    if number.is_f64() {
+        return Some(text);
+    }
+    let digits = number.to_string();
+    (version == Version::Lossless || text == digits).then_some(digits)
 }

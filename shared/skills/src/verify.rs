@@ -60,7 +60,7 @@ pub fn faults(
     content::entry_point(manifest, &mut faults);
     content::publisher(manifest, &mut faults);
     content::artifact(manifest, &mut faults);
-    let signed = canonical::canonical_bytes(manifest)
+    let signed = canonical::canonical_bytes_in(runtime.canonical, manifest)
         .map_err(|error| faults.push(error.into()))
         .ok();
     content::metadata(manifest, runtime.schemas, &mut faults);

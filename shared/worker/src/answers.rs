@@ -4,7 +4,10 @@ use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
 
-use crate::serve::Limits;
+use crate::{chunks::INLINE_BYTES_MAX, serve::Limits};
+
+/// Replaces a large answer that is no longer kept. The key stays known, so the effect is not repeated.
+const EXPIRED: &str = r#"{"error":{"code":"RESULT_EXPIRED","message":"the call succeeded earlier, but its result was too large to keep","retryable":false,"mayHaveBeenDone":true}}"#;
 
 /// The known calls by idempotency key. The oldest answers are forgotten first, a call in progress never.
 #[derive(Debug)]
@@ -13,6 +16,10 @@ pub(crate) struct Answers {
     /// The keys of the answers, oldest first.
     oldest: VecDeque<String>,
     bytes: usize,
+    /// The keys of the large answers, oldest first. They have their own budget, so that a few of them do
+    /// not displace all other keys.
+    large: VecDeque<String>,
+    large_bytes: usize,
     count_max: usize,
     bytes_max: usize,
 }
@@ -37,6 +44,8 @@ impl Answers {
             known: HashMap::new(),
             oldest: VecDeque::new(),
             bytes: 0,
+            large: VecDeque::new(),
+            large_bytes: 0,
             count_max: limits.answers_max,
             bytes_max: limits.answers_bytes_max,
         }
@@ -45,18 +54,39 @@ impl Answers {
     /// Records a call. After [`Next::Act`], the caller must report the end with [`Self::succeeded`] or
     /// [`Self::forget`].
     pub(crate) fn begin(&mut self, key: &str) -> Next {
-        match self.known.get(key) {
-            Some(KeyState::Answered(answer)) => Next::Repeat(answer.clone()),
-            Some(KeyState::InProgress) => Next::SayInProgress,
-            None => {
-                self.known.insert(key.to_owned(), KeyState::InProgress);
-                Next::Act
-            }
-        }
+        self.known(key).unwrap_or_else(|| {
+            self.known.insert(key.to_owned(), KeyState::InProgress);
+            Next::Act
+        })
+    }
+
+    /// The next action for a repeated call, or `None` if the key is new.
+    pub(crate) fn known(&self, key: &str) -> Option<Next> {
+        Some(match self.known.get(key)? {
+            KeyState::Answered(answer) => Next::Repeat(answer.clone()),
+            KeyState::InProgress => Next::SayInProgress,
+        })
     }
 
     /// Records a success: every repeat gets the same answer.
     pub(crate) fn succeeded(&mut self, key: String, answer: Bytes) {
+        if answer.len() <= INLINE_BYTES_MAX {
+            return self.keep(key, answer);
+        }
+        self.large_bytes += answer.len();
+        self.known.insert(key.clone(), KeyState::Answered(answer));
+        self.large.push_back(key);
+        while self.large_bytes > self.bytes_max.saturating_mul(2)
+            && let Some(oldest) = self.large.pop_front()
+        {
+            if let Some(KeyState::Answered(answer)) = self.known.remove(&oldest) {
+                self.large_bytes -= answer.len();
+                self.keep(oldest, Bytes::from_static(EXPIRED.as_bytes()));
+            }
+        }
+    }
+
+    fn keep(&mut self, key: String, answer: Bytes) {
         self.bytes += answer.len();
         self.known.insert(key.clone(), KeyState::Answered(answer));
         self.oldest.push_back(key);

@@ -9,15 +9,17 @@
 //! themselves keeps the key beside its effect, in its own store.
 //!
 //! * [`wire`]: the format of calls and answers
+//! * [`chunks`]: calls and replies that are too large for one message
 //! * [`serve`]: the loop
 //! * [`link`]: the connection, and how it is closed without loss
 //! * [`answers`]: the bounded memory of answers
 
 mod answers;
+mod chunks;
 mod link;
 mod serve;
 pub mod wire;
 
 pub use link::{Tls, Unanswered};
 pub use serve::{ConnectError, Limits, ServeError, Worker};
-pub use wire::{Call, Failure, Reply};
+pub use wire::{Call, Failure, Reply, Response};

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, future::Future, pin::pin, sync::Arc};
 
-use async_nats::{Client, Message, Subject};
+use async_nats::{Message, Subject};
 use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _};
 use serde_json::Value;
@@ -10,8 +10,9 @@ use tokio::task::{Id, JoinError, JoinSet};
 
 use crate::{
     answers::{Answers, Next},
+    chunks::Channel,
     link::{Link, Tls, Unanswered},
-    wire::{Call, Failure, Reply},
+    wire::{Accepts, Call, Failure, IDEMPOTENCY_KEY, Reply, Response, header},
 };
 
 /// The bounds of a worker's memory and parallelism.
@@ -21,6 +22,7 @@ pub struct Limits {
     pub calls_max: usize,
     /// The answers kept for repeated keys. A key is repeated within minutes or never.
     pub answers_max: usize,
+    /// The total size of those answers. Answers over 1 MiB have a separate budget of twice this size.
     pub answers_bytes_max: usize,
 }
 
@@ -36,6 +38,9 @@ impl Default for Limits {
 
 /// The queue group that lets several workers share the calls of a skill.
 const QUEUE_GROUP: &str = "worker";
+
+/// The number of large calls that are received at once. More wait in the subscription.
+const UPLOADS_MAX: usize = 8;
 
 /// The inbox of the executor's user, which receives the answers to its calls.
 const CALLER_INBOX: &str = "_INBOX_executor.";
@@ -140,15 +145,32 @@ impl Worker {
         H: Fn(Call) -> A + Send + Sync + 'static,
         A: Future<Output = Reply> + Send + 'static,
     {
-        let subject = format!("cp.skill.{workspace}.{name}");
-        let client = &self.link.client;
-        let mut calls = client
-            .queue_subscribe(subject.clone(), QUEUE_GROUP.to_owned())
+        let responses = move |call| handler(call).map(Response::from);
+        self.serve_responses(workspace, name, responses, shutdown)
             .await
-            .map_err(|source| ServeError::Subscribe {
-                subject: subject.clone(),
-                source,
-            })?;
+    }
+
+    /// Like [`Self::serve_replies`], for a handler that also sets the optional fields of a reply.
+    pub async fn serve_responses<H, A>(
+        &self,
+        workspace: &str,
+        name: &str,
+        handler: H,
+        shutdown: impl Future<Output = ()>,
+    ) -> Result<(), ServeError>
+    where
+        H: Fn(Call) -> A + Send + Sync + 'static,
+        A: Future<Output = Response> + Send + 'static,
+    {
+        let subject = format!("cp.skill.{workspace}.{name}");
+        let channel = Arc::new(Channel {
+            client: self.link.client.clone(),
+            subject: subject.clone(),
+            caller_inbox: self.caller_inbox.clone(),
+        });
+        // This comes first: a worker with only the second subscription does not support large calls.
+        let mut offers = self.subscribe(channel.offers()).await?;
+        let mut calls = self.subscribe(subject.clone()).await?;
         if let Err(error) = self.link.flush().await {
             // The client subscribes again as soon as it is connected.
             tracing::warn!(subject, %error, "no calls may come yet");
@@ -156,22 +178,25 @@ impl Worker {
         tracing::info!(subject, "serving");
 
         let mut bench = Bench {
-            client: client.clone(),
+            channel,
             workspace: workspace.to_owned(),
-            subject: subject.clone(),
-            caller_inbox: self.caller_inbox.clone(),
             handler: Arc::new(handler),
             answers: Answers::new(&self.limits),
+            uploads: JoinSet::new(),
             at_work: JoinSet::new(),
             keys: HashMap::new(),
         };
+        let calls_max = self.limits.calls_max;
         let mut shutdown = pin!(shutdown);
         loop {
-            let has_room = bench.at_work.len() < self.limits.calls_max;
+            let has_room = bench.at_work.len() < calls_max;
+            let may_upload = has_room && bench.uploads.len() < UPLOADS_MAX;
             tokio::select! {
                 biased;
                 () = &mut shutdown => break,
                 Some(ended) = bench.at_work.join_next_with_id() => bench.end(ended),
+                Some(upload) = bench.uploads.join_next(), if has_room => bench.uploaded(upload).await,
+                Some(offer) = offers.next(), if may_upload => bench.offered(offer),
                 message = calls.next(), if has_room => match message {
                     Some(message) => bench.take(message).await,
                     None => return Err(ServeError::Closed),
@@ -180,20 +205,30 @@ impl Worker {
         }
 
         // The broker sends no more calls. The calls it had already sent are still answered.
-        if let Err(error) = self.link.end(&mut calls).await {
+        let ended = async {
+            self.link.end(&mut calls).await?;
+            self.link.end(&mut offers).await
+        };
+        if let Err(error) = ended.await {
             tracing::warn!(subject, %error, "calls that were on the way may have no answer");
+            // Without this, reading the subscription below would never end.
+            let _ = offers.unsubscribe().await;
         }
         while let Some(message) = calls.next().await {
-            while bench.at_work.len() >= self.limits.calls_max
-                && let Some(ended) = bench.at_work.join_next_with_id().await
-            {
-                bench.end(ended);
-            }
+            bench.wait_for_fewer_than(calls_max).await;
             bench.take(message).await;
         }
-        while let Some(ended) = bench.at_work.join_next_with_id().await {
-            bench.end(ended);
+        loop {
+            while let Some(upload) = bench.uploads.join_next().await {
+                bench.wait_for_fewer_than(calls_max).await;
+                bench.uploaded(upload).await;
+            }
+            match offers.next().await {
+                Some(offer) => bench.offered(offer),
+                None => break,
+            }
         }
+        bench.wait_for_fewer_than(1).await;
         // After this flush, the connection can be dropped without losing an answer.
         let flushed = self.link.flush().await;
         flushed.map_err(|source| ServeError::Flush {
@@ -203,16 +238,26 @@ impl Worker {
         tracing::info!(subject, "stopped");
         Ok(())
     }
+
+    async fn subscribe(&self, subject: String) -> Result<async_nats::Subscriber, ServeError> {
+        let client = &self.link.client;
+        let subscribed = client.queue_subscribe(subject.clone(), QUEUE_GROUP.to_owned());
+        subscribed
+            .await
+            .map_err(|source| ServeError::Subscribe { subject, source })
+    }
 }
+
+/// A large call with its reply subject, or `None` if it did not arrive completely.
+type Upload = Option<(Message, Subject)>;
 
 /// The calls in progress and the memory of earlier ones.
 struct Bench<H> {
-    client: Client,
+    channel: Arc<Channel>,
     workspace: String,
-    subject: String,
-    caller_inbox: String,
     handler: Arc<H>,
     answers: Answers,
+    uploads: JoinSet<Upload>,
     /// Each task returns the encoded answer after a success.
     at_work: JoinSet<Option<Bytes>>,
     keys: HashMap<Id, String>,
@@ -221,29 +266,52 @@ struct Bench<H> {
 impl<H, A> Bench<H>
 where
     H: Fn(Call) -> A + Send + Sync + 'static,
-    A: Future<Output = Reply> + Send + 'static,
+    A: Future<Output = Response> + Send + 'static,
 {
     async fn take(&mut self, message: Message) {
-        let Some(reply_to) = message.reply.clone() else {
-            tracing::warn!(subject = %message.subject, "a call did not ask for an answer");
+        if let Some(reply_to) = self.channel.caller(&message, &self.channel.subject) {
+            self.begin(&message, reply_to).await;
+        }
+    }
+
+    /// Starts to receive a large call, unless its key is known and its body is therefore not needed.
+    fn offered(&mut self, offer: Message) {
+        let Some(reply_to) = self.channel.caller(&offer, &self.channel.offers()) else {
             return;
         };
-        // Only the executor may call. The broker can also deliver stored messages to this subscription, if a
-        // consumer asks for it: they keep the subject they were stored at and expect an acknowledgement.
-        if message.subject.as_str() != self.subject || !reply_to.starts_with(&self.caller_inbox) {
-            tracing::warn!(
-                subject = %message.subject,
-                reply_to = %reply_to,
-                "refused: not a call of the executor"
-            );
-            return;
+        let channel = Arc::clone(&self.channel);
+        let accepts = Accepts::of(&offer);
+        let known = header(&offer, IDEMPOTENCY_KEY).and_then(|key| self.answers.known(key));
+        self.uploads.spawn(async move {
+            match known {
+                Some(Next::Repeat(bytes)) => channel.send(reply_to, bytes, accepts).await,
+                Some(Next::SayInProgress) => {
+                    answer(&channel, reply_to, Reply::InProgress(true).into(), accepts).await;
+                }
+                Some(Next::Act) | None => match channel.receive(offer, reply_to).await {
+                    Ok(call) => return Some(call),
+                    Err(error) => tracing::warn!(%error, "a large call was not received"),
+                },
+            }
+            None
+        });
+    }
+
+    async fn uploaded(&mut self, upload: Result<Upload, JoinError>) {
+        if let Ok(Some((message, reply_to))) = upload {
+            self.begin(&message, reply_to).await;
         }
-        let call = match Call::read(&message, &self.workspace) {
+    }
+
+    async fn begin(&mut self, message: &Message, reply_to: Subject) {
+        let accepts = Accepts::of(message);
+        let channel = Arc::clone(&self.channel);
+        let call = match Call::read(message, &self.workspace) {
             Ok(call) => call,
             Err(error) => {
                 tracing::warn!(subject = %message.subject, %error, "refused");
                 let failure = Failure::permanent("INVALID_REQUEST", error.to_string());
-                answer(&self.client, reply_to, &Reply::Error(failure)).await;
+                answer(&channel, reply_to, Reply::Error(failure).into(), accepts).await;
                 return;
             }
         };
@@ -264,18 +332,27 @@ where
             }
             Next::Act => {
                 let key = call.idempotency_key.clone();
-                let work = work(
-                    self.client.clone(),
-                    Arc::clone(&self.handler),
-                    call,
-                    reply_to,
-                );
+                let work = work(channel, Arc::clone(&self.handler), call, reply_to, accepts);
                 self.keys.insert(self.at_work.spawn(work).id(), key);
             }
             Next::SayInProgress => {
-                answer(&self.client, reply_to, &Reply::InProgress(true)).await;
+                answer(&channel, reply_to, Reply::InProgress(true).into(), accepts).await;
             }
-            Next::Repeat(bytes) => publish(&self.client, reply_to, bytes).await,
+            Next::Repeat(bytes) => {
+                // A transfer in chunks must not block the loop.
+                self.at_work.spawn(async move {
+                    channel.send(reply_to, bytes, accepts).await;
+                    None
+                });
+            }
+        }
+    }
+
+    async fn wait_for_fewer_than(&mut self, calls: usize) {
+        while self.at_work.len() >= calls
+            && let Some(ended) = self.at_work.join_next_with_id().await
+        {
+            self.end(ended);
         }
     }
 
@@ -299,41 +376,52 @@ where
 
 /// Runs the handler and answers the call. Returns the encoded answer unless it is a failure, so that it can be
 /// remembered.
-async fn work<H, A>(client: Client, handler: Arc<H>, call: Call, reply_to: Subject) -> Option<Bytes>
+async fn work<H, A>(
+    channel: Arc<Channel>,
+    handler: Arc<H>,
+    call: Call,
+    reply_to: Subject,
+    accepts: Accepts,
+) -> Option<Bytes>
 where
     H: Fn(Call) -> A,
-    A: Future<Output = Reply>,
+    A: Future<Output = Response>,
 {
     let key = call.idempotency_key.clone();
     let action = format!("{}/{}", call.skill, call.action);
     let attempt = call.attempt;
-    let reply = handler(call).await;
-    let (code, is_failure) = match &reply {
+    let response = handler(call).await;
+    let (code, is_failure) = match &response.reply {
         Reply::Output(_) => ("ok", false),
         Reply::Accepted(_) => ("accepted", false),
         Reply::InProgress(_) => ("in progress", true),
         Reply::Error(failure) => (failure.code.as_str(), true),
     };
     tracing::info!(action, key, attempt, code, "answered");
-    let answered = answer(&client, reply_to, &reply).await;
+    let answered = answer(&channel, reply_to, response, accepts).await;
     answered.filter(|_| !is_failure)
 }
 
-async fn answer(client: &Client, reply_to: Subject, reply: &Reply) -> Option<Bytes> {
-    match reply.encode() {
+async fn answer(
+    channel: &Channel,
+    reply_to: Subject,
+    response: Response,
+    accepts: Accepts,
+) -> Option<Bytes> {
+    let encoded = if accepts.native {
+        response.encode()
+    } else {
+        response.reply.encode()
+    };
+    drop(response);
+    match encoded {
         Ok(bytes) => {
-            publish(client, reply_to, bytes.clone()).await;
+            channel.send(reply_to, bytes.clone(), accepts).await;
             Some(bytes)
         }
         Err(error) => {
             tracing::error!(%error, "an answer cannot be written as JSON");
             None
         }
-    }
-}
-
-async fn publish(client: &Client, reply_to: Subject, bytes: Bytes) {
-    if let Err(error) = client.publish(reply_to, bytes).await {
-        tracing::error!(%error, "an answer was not sent; its caller times out");
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_nats::{HeaderMap, Message};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 pub const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
@@ -14,6 +14,34 @@ pub const TRACEPARENT: &str = "traceparent";
 pub const TRACESTATE: &str = "tracestate";
 /// The header with the completion token of a call.
 pub const TOKEN: &str = "Cp-Token";
+/// The header that lists the extensions of the protocol that the caller supports, separated by commas.
+pub const ACCEPTS: &str = "Cp-Accepts";
+
+const NATIVE: &str = "native";
+const KEEP_INVALID_OUTPUT: &str = "keepInvalidOutput";
+
+/// The extensions that the caller of a call supports.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Accepts {
+    /// The fields of a [`Response`] beside its reply.
+    pub native: bool,
+    pub chunks: bool,
+}
+
+impl Accepts {
+    pub(crate) fn of(message: &Message) -> Self {
+        let listed = header(message, ACCEPTS).unwrap_or_default();
+        let has = |name| listed.split(',').any(|item| item.trim() == name);
+        Self {
+            native: has(NATIVE),
+            chunks: has("chunks"),
+        }
+    }
+}
+
+pub(crate) fn header<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
+    Some(message.headers.as_ref()?.get(name)?.as_str())
+}
 
 /// A call of a skill, which is an attempt to run a step.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -75,10 +103,7 @@ impl Call {
 
     pub(crate) fn read(message: &Message, workspace: &str) -> Result<Self, InvalidCall> {
         let mut call: Self = serde_json::from_slice(&message.payload)?;
-        let header = |name: &str| {
-            let value = message.headers.as_ref().and_then(|all| all.get(name));
-            value.map(|value| value.as_str().to_owned())
-        };
+        let header = |name| header(message, name).map(str::to_owned);
         if header(IDEMPOTENCY_KEY).is_some_and(|key| key != call.idempotency_key) {
             return Err(InvalidCall::KeysDiffer);
         }
@@ -95,6 +120,7 @@ impl Call {
     pub fn headers(&self) -> HeaderMap {
         let mut headers = HeaderMap::new();
         headers.insert(IDEMPOTENCY_KEY, self.idempotency_key.as_str());
+        headers.insert(ACCEPTS, NATIVE);
         headers.insert("Cp-Attempt", self.attempt.to_string());
         headers.insert("Cp-Execution", self.execution_id.as_str());
         headers.insert("Cp-Step", self.step_id.as_str());
@@ -123,6 +149,82 @@ pub enum Reply {
     InProgress(bool),
     /// The call will be completed later by its token.
     Accepted(Value),
+}
+
+/// A reply with its optional fields. They apply to outputs and errors, and are omitted for a caller that
+/// does not support them.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Response {
+    pub reply: Reply,
+    /// The tool's result in its own protocol. It is stored and returned, and never interpreted.
+    pub native: Option<Value>,
+    /// True if the step completes even if the output deviates from the action's output schema.
+    pub keep_invalid_output: bool,
+}
+
+impl From<Reply> for Response {
+    fn from(reply: Reply) -> Self {
+        Self {
+            reply,
+            native: None,
+            keep_invalid_output: false,
+        }
+    }
+}
+
+impl Response {
+    /// A success, whether or not the output matches its schema. Deviations are recorded.
+    pub const fn succeeded(output: Value) -> Self {
+        Self {
+            reply: Reply::Output(output),
+            native: None,
+            keep_invalid_output: true,
+        }
+    }
+
+    #[must_use]
+    pub fn with_native(self, native: Value) -> Self {
+        Self {
+            native: Some(native),
+            ..self
+        }
+    }
+
+    pub fn decode(bytes: &[u8]) -> Result<Self, InvalidReply> {
+        let mut fields: Map<String, Value> = serde_json::from_slice(bytes)?;
+        let native = fields.remove(NATIVE);
+        let keep_invalid_output = fields.remove(KEEP_INVALID_OUTPUT) == Some(Value::Bool(true));
+        let reply = serde_json::from_value(Value::Object(fields))?;
+        if reply == Reply::InProgress(false) {
+            return Err(InvalidReply::NotInProgress);
+        }
+        Ok(Self {
+            reply,
+            native,
+            keep_invalid_output,
+        })
+    }
+
+    pub fn encode(&self) -> serde_json::Result<Bytes> {
+        #[derive(Serialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Body<'a> {
+            #[serde(flatten)]
+            reply: &'a Reply,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            native: Option<&'a Value>,
+            #[serde(skip_serializing_if = "is_false")]
+            keep_invalid_output: bool,
+        }
+        let is_output = matches!(self.reply, Reply::Output(_));
+        let is_final = is_output || matches!(self.reply, Reply::Error(_));
+        let body = Body {
+            reply: &self.reply,
+            native: self.native.as_ref().filter(|_| is_final),
+            keep_invalid_output: self.keep_invalid_output && is_output,
+        };
+        serde_json::to_vec(&body).map(Bytes::from)
+    }
 }
 
 /// An effect that did not happen, or of which the worker cannot tell.
@@ -174,11 +276,7 @@ impl Reply {
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, InvalidReply> {
-        let reply = serde_json::from_slice(bytes)?;
-        if reply == Self::InProgress(false) {
-            return Err(InvalidReply::NotInProgress);
-        }
-        Ok(reply)
+        Response::decode(bytes).map(|response| response.reply)
     }
 
     pub fn encode(&self) -> serde_json::Result<Bytes> {

@@ -531,3 +531,14 @@ fn only_the_four_answers_are_answers() {
         Err(InvalidReply::NotInProgress)
     ));
 }
+
+#[test]
+fn optional_fields_accompany_only_outputs_and_errors() {
+    let response = worker::Response::succeeded(json!(1)).with_native(json!([2]));
+    let text = r#"{"output":1,"native":[2],"keepInvalidOutput":true}"#;
+    assert_eq!(response.encode().unwrap(), text);
+    assert_eq!(worker::Response::decode(text.as_bytes()).unwrap(), response);
+    let reply = Reply::InProgress(true);
+    let waiting = worker::Response { reply, ..response };
+    assert_eq!(waiting.encode().unwrap(), r#"{"inProgress":true}"#);
+}

@@ -93,7 +93,7 @@ impl InputText {
     }
 
     pub fn value(&self) -> Result<Value, Failure> {
-        Reader::INPUT
+        Reader::LARGE_INPUT
             .value(self.text.as_bytes())
             .map_err(|error| Failure::Usage(format!("`{}` is not read\n{error}", self.name)))
     }

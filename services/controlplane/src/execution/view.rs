@@ -35,9 +35,17 @@ pub async fn record(
 /// The inputs and the output of a step.
 pub fn values(screen: Screen, values: &StepValues) -> String {
     let mut lines = vec![screen.bold(&plain(values.step_id.as_str()))];
-    for (topic, value) in [("given", &values.inputs), ("gave", &values.output)] {
+    for (topic, value) in [
+        ("given", &values.inputs),
+        ("gave", &values.output),
+        ("native result", &values.native),
+    ] {
         let shown = value.as_ref().map(|value| pretty(value, "  "));
         lines.extend(shown.map(|shown| format!("{topic}\n{shown}")));
+    }
+    if let Some(deviations) = &values.deviations {
+        lines.push("deviations from the output schema".to_owned());
+        lines.extend(found(deviations.iter()).map(|line| format!("  {line}")));
     }
     lines.join("\n")
 }
@@ -111,6 +119,10 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
             lines.extend(rules);
         }
         for line in steps.iter().filter_map(awaited_worker) {
+            lines.push(String::new());
+            lines.push(screen.waiting(&line));
+        }
+        for line in steps.iter().filter_map(deviating) {
             lines.push(String::new());
             lines.push(screen.waiting(&line));
         }
@@ -222,6 +234,15 @@ fn awaited_worker(step: &StepSummary) -> Option<String> {
             step.id
         )
     })
+}
+
+/// Warns about an output that was kept although it does not match its schema.
+fn deviating(step: &StepSummary) -> Option<String> {
+    let deviations = count(step.output_deviations?.into(), "deviation");
+    Some(format!(
+        "the output of `{}` has {deviations} from its schema: list them with `--payloads`",
+        step.id
+    ))
 }
 
 /// Who gave a step other inputs.

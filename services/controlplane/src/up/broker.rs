@@ -172,7 +172,7 @@ pub fn config(
     // One user serves all skills of the workspace, and may do so before they are installed: a worker whose
     // subscription is refused would have to connect again.
     for worker in users.iter_mut().filter(|user| user.name == WORKER) {
-        let skills = format!("{SKILL_ROOT}.{}.*", settings.workspace);
+        let skills = format!("{SKILL_ROOT}.{}.>", settings.workspace);
         worker.permissions.subscribe.push(skills);
     }
     Ok(ServerConfig {

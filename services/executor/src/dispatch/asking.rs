@@ -18,7 +18,12 @@ use serde_json::json;
 use telemetry::trace::span;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{Answered, Call, Done, read, unreachable, unreadable};
+use super::{
+    Answered, Call, Done,
+    chunks::{ExchangeError, exchange},
+    reply::read,
+    unreachable, unreadable,
+};
 
 /// The delay before a worker that is still working is asked again.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
@@ -146,7 +151,24 @@ impl Call {
         if timeout.is_zero() {
             return Err(Failure::timed_out());
         }
+        let request = self.request(name, timeout, apart);
         let asked = before != Before::Never;
+        match exchange(self.journal.as_ref(), request).await {
+            Ok(reply) => read(&reply),
+            Err(ExchangeError::Request(error)) => unanswered(error, how),
+            Err(ExchangeError::Reply(failure)) => Err(failure),
+            Err(ExchangeError::NotDelivered(failure)) => Err(Failure {
+                outcome: if asked {
+                    EffectOutcome::Unknown
+                } else {
+                    EffectOutcome::NotDone
+                },
+                ..failure
+            }),
+        }
+    }
+
+    fn request(&self, name: &str, timeout: Duration, apart: bool) -> Request {
         let body = json!({
             "workspace": self.workspace,
             "executionId": self.started.execution_id,
@@ -171,6 +193,7 @@ impl Call {
                 self.started.execution_id.to_string(),
             ),
             ("Cp-Step".to_owned(), self.started.step_id.to_string()),
+            ("Cp-Accepts".to_owned(), "native, chunks".to_owned()),
             ("Cp-Token".to_owned(), self.token.clone()),
         ];
         let own = self.context().as_ref().map(span::traceparent);
@@ -178,44 +201,49 @@ impl Call {
         headers.extend(traceparent.map(|value| ("traceparent".to_owned(), value)));
         let tracestate = self.tracestate.clone();
         headers.extend(tracestate.map(|value| ("tracestate".to_owned(), value)));
-        let request = Request {
+        Request {
             subject: skill_subject(&self.workspace, name),
             headers,
             payload: body.to_string().into_bytes().into(),
             timeout,
             apart,
-        };
-        match self.journal.request(request).await {
-            Ok(reply) => read(&reply.payload),
-            // After a lost connection the workers are reconnecting too, and one of them may still
-            // be working on the call.
-            Err(
-                RequestError::NoResponders { .. }
-                | RequestError::NotConnected { .. }
-                | RequestError::Unavailable(_),
-            ) if before == Before::Unanswered => Ok(Answered::InProgress),
-            Err(RequestError::NoResponders { subject }) => Err(Failure {
-                code: "NO_WORKER".to_owned(),
-                message: Some(format!("no worker serves `{subject}`")),
-                retryable: true,
-                outcome: if asked {
-                    EffectOutcome::Unknown
-                } else {
-                    EffectOutcome::NotDone
-                },
-                unsent: matches!(before, Before::Never | Before::ByOthers),
-            }),
-            // The case is the same as for a worker that is still working.
-            Err(RequestError::NotConnected { .. }) if asked => Ok(Answered::InProgress),
-            Err(error @ RequestError::NotConnected { .. }) => {
-                Err(unreachable(&error, EffectOutcome::NotDone))
-            }
-            Err(RequestError::Timeout { .. }) => Err(Failure::timed_out()),
-            Err(RequestError::Ended { .. }) if apart => Err(unreadable()),
-            Err(RequestError::Ended { .. }) => Ok(Answered::Ended),
-            Err(error @ RequestError::Unavailable(_)) => {
-                Err(unreachable(&error, EffectOutcome::Unknown))
-            }
         }
+    }
+}
+
+/// The meaning of a request that got no reply.
+fn unanswered(error: RequestError, How { apart, before }: How) -> Result<Answered, Failure> {
+    let asked = before != Before::Never;
+    match error {
+        // After a lost connection the workers are reconnecting too, and one of them may still
+        // be working on the call.
+        RequestError::NoResponders { .. }
+        | RequestError::NotConnected { .. }
+        | RequestError::Unavailable(_)
+            if before == Before::Unanswered =>
+        {
+            Ok(Answered::InProgress)
+        }
+        RequestError::NoResponders { subject } => Err(Failure {
+            code: "NO_WORKER".to_owned(),
+            message: Some(format!("no worker serves `{subject}`")),
+            retryable: true,
+            outcome: if asked {
+                EffectOutcome::Unknown
+            } else {
+                EffectOutcome::NotDone
+            },
+            unsent: matches!(before, Before::Never | Before::ByOthers),
+            native: None,
+        }),
+        // The case is the same as for a worker that is still working.
+        RequestError::NotConnected { .. } if asked => Ok(Answered::InProgress),
+        error @ RequestError::NotConnected { .. } => {
+            Err(unreachable(&error, EffectOutcome::NotDone))
+        }
+        RequestError::Timeout { .. } => Err(Failure::timed_out()),
+        RequestError::Ended { .. } if apart => Err(unreadable()),
+        RequestError::Ended { .. } => Ok(Answered::Ended),
+        error @ RequestError::Unavailable(_) => Err(unreachable(&error, EffectOutcome::Unknown)),
     }
 }

@@ -233,7 +233,7 @@ async fn a_body_in_chunks_has_a_size_too() {
     let mut stream = TcpStream::connect(world.address).await.unwrap();
     stream.write_all(head.as_bytes()).await.unwrap();
     let piece = chunk(&" ".repeat(64 * 1024));
-    for _ in 0..16 {
+    for _ in 0..contracts::size::REQUEST_BYTES_MAX / (64 * 1024) {
         stream.write_all(piece.as_bytes()).await.unwrap();
     }
     stream.write_all(b"1\r\n").await.unwrap();

@@ -7,7 +7,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::intake::{PolicyActivationRequested, ScheduleCreated, ScheduleDisabled},
-    facts::{Actor, Amount, facts_digest},
+    facts::{Actor, Amount, is_digest_of},
     ids::{ActionName, Pin, SkillKey, SkillVersion, StepId, WorkspaceId},
     operations::{
         execution::{ExecutionRecord, OpenApproval},
@@ -148,7 +148,7 @@ impl VoteSubject {
         let mut steps = known.compiled()?.plan.steps.iter();
         let planned = steps.find(|planned| planned.id == *step)?;
         // Only the inputs that a vote is bound to may be shown.
-        let inputs = values::inputs(known, planned).filter(|it| facts_digest(it) == *digest);
+        let inputs = values::inputs(known, planned).filter(|it| is_digest_of(digest, it));
         let excerpt = inputs.as_ref().map(excerpt::of);
         Some(Self {
             uses: planned.uses.clone(),

@@ -24,7 +24,8 @@ use crate::{
 };
 
 /// The maximum number of bytes of events in one answer. A caller who needs more can export the log.
-const BYTES_MAX: usize = 64 * 1024 * 1024;
+/// It is enough for a step with the largest inputs and the largest result.
+const BYTES_MAX: usize = 96 * 1024 * 1024;
 
 /// Loads the signer of this log's checkpoints, if one is configured.
 pub fn signatory(settings: &Checkpoints) -> anyhow::Result<Option<Signatory>> {

@@ -42,7 +42,10 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let values = if input.include_payloads == Some(true) {
         Sight::of(principal).require(trace::requester(&history.events))?;
         // A broken history has no values to show.
-        Execution::fold(&history.events).known().map(values::of)
+        let state = Execution::fold(&history.events);
+        state
+            .known()
+            .map(|known| values::of(known, &history.events))
     } else {
         None
     };

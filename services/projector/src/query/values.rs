@@ -1,32 +1,71 @@
 //! Inputs and outputs of steps.
 
-use contracts::{ids::StepId, operations::trace::StepValues, plan::PlanStep};
+use std::collections::BTreeMap;
+
+use contracts::{
+    event::Event,
+    events::intake::Resolution,
+    ids::StepId,
+    operations::trace::StepValues,
+    plan::{Finding, PlanStep},
+    record::Recorded,
+};
 use domain::{
-    binding::{self, Given},
-    execution::Known,
+    binding,
+    execution::{Known, Step},
 };
 use serde_json::Value;
 
-/// Returns the values of each step of the plan.
-pub fn of(known: &Known) -> Vec<StepValues> {
+/// Returns the values of each step of the plan. `known` is the fold of `events`.
+pub fn of(known: &Known, events: &[Recorded]) -> Vec<StepValues> {
+    let mut replies = replies(events);
     let compiled = known.compiled().into_iter();
     let steps = compiled.flat_map(|compiled| &compiled.plan.steps);
-    let values = steps.map(|step| StepValues {
-        step_id: step.id.clone(),
-        inputs: inputs(known, step),
-        output: match given(known, &step.id) {
-            Some(Given::Output(output)) => Some(output.clone()),
-            Some(Given::Nothing) | None => None,
-        },
+    let values = steps.map(|step| {
+        let (native, deviations) = replies.remove(&step.id).unwrap_or_default();
+        StepValues {
+            step_id: step.id.clone(),
+            inputs: inputs(known, step),
+            output: state(known, &step.id).and_then(Step::output).cloned(),
+            native: native.cloned(),
+            deviations: (!deviations.is_empty()).then(|| deviations.to_vec()),
+        }
     });
     values.collect()
 }
 
-/// Returns the inputs with every referenced output filled in, or `None` while an output is unknown.
-pub fn inputs(known: &Known, step: &PlanStep) -> Option<Value> {
-    binding::resolve(&step.with, |id| given(known, id)).ok()
+/// The native result and the deviations in the last reply for each step. They are read from the events,
+/// because no decision needs them and the state therefore omits them.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no other event ends or resets an attempt"
+)]
+fn replies(events: &[Recorded]) -> BTreeMap<&StepId, (Option<&Value>, &[Finding])> {
+    let mut replies = BTreeMap::new();
+    for recorded in events {
+        match &recorded.event {
+            Event::StepCompleted(it) => {
+                replies.insert(&it.step_id, (it.native.as_ref(), it.deviations.as_slice()))
+            }
+            Event::StepFailed(it) => replies.insert(&it.step_id, (it.native.as_ref(), &[])),
+            Event::StepResolved(it) if it.resolution == Resolution::Done => {
+                replies.remove(&it.step_id)
+            }
+            Event::StepReopened(it) => replies.remove(&it.step_id),
+            _ => None,
+        };
+    }
+    replies
 }
 
-fn given<'a>(known: &'a Known, step: &StepId) -> Option<Given<'a>> {
-    known.steps()?.get(step)?.given()
+/// Returns the inputs with every referenced output filled in, or `None` while an output is unknown.
+pub fn inputs(known: &Known, step: &PlanStep) -> Option<Value> {
+    if let Some(corrected) = state(known, &step.id).and_then(|it| it.corrected.as_ref()) {
+        return Some(corrected.inputs.clone());
+    }
+    binding::resolve(&step.with, |id| state(known, id)?.given()).ok()
+}
+
+fn state<'a>(known: &'a Known, step: &StepId) -> Option<&'a Step> {
+    known.steps()?.get(step)
 }

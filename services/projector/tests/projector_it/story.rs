@@ -424,6 +424,8 @@ fn done(state: &Execution, now: Timestamp) -> Vec<Event> {
             completed_at: now,
             attempt,
             output_digest: Digest::of_json(&output).unwrap(),
+            native: None,
+            deviations: Vec::new(),
             output,
             rules: RULES,
         }

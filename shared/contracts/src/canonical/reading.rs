@@ -12,6 +12,7 @@ use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
 use self::places::Fault;
+use crate::size::VALUES_MAX;
 
 mod cause;
 pub mod places;
@@ -35,6 +36,8 @@ pub enum Digits {
     Kept,
     /// Every decimal, rounded to the nearest double.
     Nearest,
+    /// Every number. One that would lose digits becomes a string with the same digits.
+    Quoted,
 }
 
 /// The reason why JSON was refused.
@@ -64,11 +67,25 @@ impl Reader {
         digits: Digits::Kept,
     };
 
-    /// Limits for answers of workers. Their size is bounded elsewhere.
+    /// Limits for requests and files that carry the inputs or the output of a step.
+    pub const LARGE_INPUT: Self = Self {
+        values_max: VALUES_MAX,
+        ..Self::INPUT
+    };
+
+    /// Limits for replies of workers, which may contain an output and a native result.
     pub const ANSWER: Self = Self {
         depth_max: 127,
-        values_max: usize::MAX,
+        values_max: 2 * VALUES_MAX,
         digits: Digits::Kept,
+    };
+
+    /// Limits for responses of external systems. The call has already happened, so no number and no
+    /// duplicate field is rejected: the last duplicate wins. The depth leaves room for a reply around it.
+    pub const RESULT: Self = Self {
+        depth_max: 120,
+        values_max: VALUES_MAX,
+        digits: Digits::Quoted,
     };
 
     /// Limits for documents that other systems write for any reader, such as tokens. Their decimals
@@ -96,6 +113,10 @@ impl Reader {
             (Err(error), None) => return Err(cause::of(bytes, &error)),
             (Ok(value), None) => value,
         };
+        if self.digits == Digits::Quoted {
+            let quoted = seen.has_float.get().then(|| places::quote_inexact(bytes));
+            return quoted.flatten().map_or(Ok(value), |json| self.value(&json));
+        }
         let is_doubtful =
             seen.is_twice.get() || (seen.has_float.get() && self.digits != Digits::Nearest);
         if is_doubtful {
@@ -107,6 +128,11 @@ impl Reader {
         }
         Ok(value)
     }
+}
+
+/// Returns whether parsing a decimal number keeps all its digits.
+pub fn is_exact(number: &str) -> bool {
+    places::is_kept(number, Digits::Kept)
 }
 
 /// Findings collected during the parse.

@@ -10,13 +10,14 @@ use std::{
 
 use serde_json::ser::{CharEscape, Formatter};
 
-use super::{NotCanonical, ecmascript};
+use super::{NotCanonical, Version, ecmascript};
 
 const INTEGER_MAX: i64 = 1 << 53;
 
 /// The output so far, and the current place in the document.
 #[derive(Default)]
 pub(super) struct Writing {
+    version: Version,
     pub(super) out: Vec<u8>,
     /// The arrays and objects around the next value, outermost first.
     within: Vec<Within>,
@@ -46,6 +47,14 @@ struct Member {
 }
 
 impl Writing {
+    pub(super) fn new(version: Version) -> Self {
+        Self {
+            version,
+            out: Vec::with_capacity(512),
+            ..Self::default()
+        }
+    }
+
     fn text(&mut self, text: &str) {
         self.out.extend_from_slice(text.as_bytes());
     }
@@ -53,7 +62,10 @@ impl Writing {
     fn integer<N: TryInto<i64> + Display + Copy>(&mut self, number: N) -> io::Result<()> {
         let is_exact = |integer: i64| (-INTEGER_MAX..=INTEGER_MAX).contains(&integer);
         // Keys are written as strings, so an integer of any size is allowed there.
-        if self.is_in_key || number.try_into().is_ok_and(is_exact) {
+        if self.version == Version::Lossless
+            || self.is_in_key
+            || number.try_into().is_ok_and(is_exact)
+        {
             write!(self.out, "{number}")
         } else {
             self.refuse(number.to_string())
@@ -189,7 +201,7 @@ impl Formatter for &mut Writing {
             // Other languages would spell this key differently.
             return self.refuse(value.to_string());
         }
-        if value.fract() != 0.0 {
+        if value.fract() != 0.0 || self.version == Version::Lossless {
             self.text(&ecmascript(value));
             return Ok(());
         }

@@ -9,7 +9,7 @@ use crate::{
     facts::ApprovalRule,
     hold::HeldSteps,
     ids::{BlockId, ExecutionId, Incarnation, Pin, PlanId, RunId, StepId},
-    plan::Mode,
+    plan::{Finding, Mode},
     time::Timestamp,
 };
 
@@ -107,6 +107,12 @@ payload! {
         attempt: u32,
         output: Value,
         output_digest: Digest,
+        /// The tool's result in its own protocol. The control plane does not interpret it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        native: Option<Value>,
+        /// Where the output deviates from the action's output schema. The worker asked to keep it.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        deviations: Vec<Finding>,
     }
 
     StepFailed {
@@ -126,6 +132,9 @@ payload! {
         /// Whether no worker was there to take the call: the step waits for one, and it was no try.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         unsent: bool,
+        /// The tool's error in its own protocol. The control plane does not interpret it.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        native: Option<Value>,
     }
 
     StepSkipped {

@@ -51,6 +51,13 @@ message! {
         inputs: Value,
         #[schemars(extend("x-pii" = true))]
         output: Value,
+        /// The tool's result in its own protocol, if the worker sent one. For a step that has not
+        /// completed, it is that of the last failure.
+        #[schemars(extend("x-pii" = true))]
+        native: Value,
+        /// Where the output deviates from the action's output schema.
+        #[schemars(extend("x-pii" = true))]
+        deviations: Vec<crate::plan::Finding>,
     }
 
     /// One event.

@@ -1,8 +1,9 @@
-//! Canonical JSON as in RFC 8785, except that integers which the RFC would round are refused.
+//! Canonical JSON as in RFC 8785, except that integers which the RFC would round keep their digits.
 
 use std::collections::BTreeMap;
 
-use contracts::canonical::{Digest, check, to_bytes};
+use contracts::canonical::{Digest, Version, to_bytes};
+use contracts::facts::{facts_digest, is_digest_of, value_digest};
 use proptest::prelude::*;
 use serde::Serialize;
 use serde_json::{Value, json, value::RawValue};
@@ -16,9 +17,8 @@ fn writes(value: &Value, expected: &str) {
 #[track_caller]
 fn refuses(text: &str, path: &str) {
     let value: Value = serde_json::from_str(text).unwrap();
-    let refused = to_bytes(&value).unwrap_err();
+    let refused = Version::SafeIntegers.to_bytes(&value).unwrap_err();
     assert_eq!(refused.path, path);
-    assert_eq!(check(&value), Err(refused));
 }
 
 /// Numbers that are not integral, by their bits, as ECMAScript's `String(x)` writes them; taken
@@ -101,7 +101,39 @@ fn integral_numbers_have_no_point() {
 }
 
 #[test]
-fn integers_beyond_2_to_the_53_are_refused_with_their_path() {
+fn large_numbers_keep_every_digit() {
+    writes(&json!(u64::MAX), "18446744073709551615");
+    writes(&json!(i64::MIN), "-9223372036854775808");
+    writes(&json!(9_007_199_254_740_993_u64), "9007199254740993");
+    writes(&json!([1e20, 1e30]), "[100000000000000000000,1e+30]");
+}
+
+#[test]
+fn a_large_integer_shares_its_digest_with_no_other_value() {
+    let id = 1_851_234_567_890_123_457_u64;
+    let values = [
+        json!([id, id]),
+        json!([id, id + 1]),
+        json!([id, id.to_string()]),
+    ];
+    let digests: std::collections::BTreeSet<_> = values.iter().map(value_digest).collect();
+    assert_eq!(digests.len(), values.len());
+    // This is what rules 1 and 2 recorded.
+    let recorded = Digest::of(format!(r#"["inexact",["{id}","{id}"]]"#).as_bytes());
+    assert_eq!(facts_digest(&values[0]), recorded);
+    assert!(is_digest_of(&recorded, &values[0]));
+    assert!(!is_digest_of(&recorded, &values[1]));
+}
+
+proptest! {
+    #[test]
+    fn both_versions_write_the_same_bytes_for_what_the_first_accepts(value in values()) {
+        prop_assert_eq!(Version::SafeIntegers.to_bytes(&value), to_bytes(&value));
+    }
+}
+
+#[test]
+fn version_1_rejects_integers_beyond_2_to_the_53_with_their_path() {
     refuses("9007199254740993", "");
     refuses("-9007199254740993", "");
     refuses("18446744073709551615", "");
@@ -252,7 +284,8 @@ fn values() -> impl Strategy<Value = Value> {
         any::<bool>().prop_map(Value::from),
         (-(1_i64 << 53)..=1 << 53).prop_map(Value::from),
         any::<f64>()
-            .prop_filter("has a canonical form", |number| check(&json!(number))
+            .prop_filter("has a canonical form", |number| Version::SafeIntegers
+                .to_bytes(number)
                 .is_ok())
             .prop_map(|number| json!(number)),
         any::<String>().prop_map(Value::from),

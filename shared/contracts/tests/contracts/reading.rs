@@ -239,3 +239,16 @@ proptest! {
         let _ = text::decoded(&bytes).map_err(|refused| refused.to_string());
     }
 }
+
+#[test]
+fn a_response_of_an_external_system_is_never_rounded() {
+    let sent = br#"{"id": 18446744073709551615, "price": 19.90, "s": "\"1.00000000000000000001", "a": 1, "a": 2,
+        "long": [0.123456789012345678, -18446744073709551617, 1.00000000000000000001e5]}"#;
+    let expected = json!({
+        "id": u64::MAX, "price": 19.9, "s": "\"1.00000000000000000001", "a": 2,
+        "long": ["0.123456789012345678", "-18446744073709551617", "1.00000000000000000001e5"],
+    });
+    assert_eq!(Reader::RESULT.value(sent), Ok(expected));
+    let alone = Reader::RESULT.value(b"0.123456789012345678");
+    assert_eq!(alone, Ok(json!("0.123456789012345678")));
+}

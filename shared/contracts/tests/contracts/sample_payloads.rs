@@ -475,6 +475,8 @@ fn runs(event: EventName) -> Value {
             "outputDigest": digest(&json!({
                 "refundId": "R-7", "fee": 0.25, "lines": [1, -2, null, true],
             })),
+            "native": { "content": [{ "type": "text", "text": "refunded" }] },
+            "deviations": [finding()],
         })),
         EventName::StepFailed => of_step(json!({
             "failedAt": AT,
@@ -485,6 +487,7 @@ fn runs(event: EventName) -> Value {
             "outcome": "unknown",
             "nextAttemptAt": LATER,
             "unsent": true,
+            "native": { "isError": true },
         })),
         EventName::StepSkipped => {
             on_facts(of_step(json!({ "reason": "not needed", "skippedAt": AT })))

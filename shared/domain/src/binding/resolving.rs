@@ -4,19 +4,12 @@ use contracts::ids::StepId;
 use serde_json::Value;
 
 use super::{
-    Binding, Forms, Place, Reference, holds_reference,
+    Binding, Forms, Place, Reference, holds_reference, holds_secret,
     size::{size, weight},
     substitute,
     text::{Template, shown_or},
 };
-
-/// Approximate limit, in bytes, on the outputs bound into the inputs of one step. A draft may bind
-/// one output a thousand times, and every copy would be stored and sent.
-pub const INPUTS_BYTES_MAX: usize = 512 * 1024;
-
-/// Approximate limit, in bytes of memory, on the inputs or the output of a step. Small values take
-/// up to fifty times their size as JSON.
-pub const WEIGHT_MAX: usize = 16 * 1024 * 1024;
+use crate::execution::rules::Rules;
 
 /// Maximum nesting depth of inputs. Together with the envelope of a call, this is as deep as common
 /// JSON parsers go.
@@ -31,13 +24,20 @@ pub enum Unresolved {
         step: StepId,
         pointer: String,
     },
-    /// An output is plain data and must not contain references. A worker would resolve a secret
-    /// named there as if the plan had asked for it, and a reader of the inputs would take it for
-    /// another binding.
+    /// Rules 1 and 2 reject every field of an output that begins with `$`.
     #[error(
         "{path}: the output of step `{step}` names a secret or another reference (a member that starts with `$`) at or below `{pointer}`, which only a plan may"
     )]
     HoldsReference {
+        path: String,
+        step: StepId,
+        pointer: String,
+    },
+    /// A worker would replace the field with the secret, as if the plan had asked for it.
+    #[error(
+        "{path}: the output of step `{step}` contains a field `$secret` at or below `{pointer}`; only a plan may refer to a secret"
+    )]
+    HoldsSecret {
         path: String,
         step: StepId,
         pointer: String,
@@ -51,10 +51,10 @@ pub enum Unresolved {
         pointer: String,
         found: &'static str,
     },
-    #[error("{path}: with it the inputs would have more than {INPUTS_BYTES_MAX} bytes")]
-    TooLarge { path: String },
-    #[error("{path}: with it the inputs would take more than {WEIGHT_MAX} bytes of memory")]
-    TooHeavy { path: String },
+    #[error("{path}: with it the inputs would have more than {limit} bytes")]
+    TooLarge { path: String, limit: usize },
+    #[error("{path}: with it the inputs would take more than {limit} bytes of memory")]
+    TooHeavy { path: String, limit: usize },
     #[error(
         "with what they are bound to, more than {DEPTH_MAX} objects and lists are in each other"
     )]
@@ -75,7 +75,17 @@ pub fn resolve<'a>(
     with: &Value,
     given: impl Fn(&StepId) -> Option<Given<'a>>,
 ) -> Result<Value, Vec<Unresolved>> {
+    resolve_by(Rules::NEWEST, with, given)
+}
+
+/// Like [`resolve`], under the given rules.
+pub(crate) fn resolve_by<'a>(
+    rules: Rules,
+    with: &Value,
+    given: impl Fn(&StepId) -> Option<Given<'a>>,
+) -> Result<Value, Vec<Unresolved>> {
     let mut resolution = Resolution {
+        rules,
         given,
         faults: Vec::new(),
         bytes: 0,
@@ -99,6 +109,7 @@ pub fn resolve<'a>(
 }
 
 struct Resolution<F> {
+    rules: Rules,
     given: F,
     faults: Vec<Unresolved>,
     /// The sizes of the values bound so far.
@@ -150,8 +161,16 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
         };
         let (path, step, pointer) = (path.to_owned(), step.clone(), pointer.clone());
         match (output, default) {
-            (Some(found), _) if holds_reference(found) => {
+            (Some(found), _) if !self.rules.dollar_fields_are_data() && holds_reference(found) => {
                 self.faults.push(Unresolved::HoldsReference {
+                    path,
+                    step,
+                    pointer,
+                });
+                None
+            }
+            (Some(found), _) if holds_secret(found) => {
+                self.faults.push(Unresolved::HoldsSecret {
                     path,
                     step,
                     pointer,
@@ -176,10 +195,17 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
         self.bytes = self.bytes.saturating_add(bytes);
         self.weighs = self.weighs.saturating_add(weighs);
         let path = path.to_owned();
-        let fault = if self.bytes > INPUTS_BYTES_MAX {
-            Unresolved::TooLarge { path }
-        } else if self.weighs > WEIGHT_MAX {
-            Unresolved::TooHeavy { path }
+        let sizes = self.rules.sizes();
+        let fault = if self.bytes > sizes.bound {
+            Unresolved::TooLarge {
+                path,
+                limit: sizes.bound,
+            }
+        } else if self.weighs > sizes.step_memory {
+            Unresolved::TooHeavy {
+                path,
+                limit: sizes.step_memory,
+            }
         } else {
             return true;
         };

@@ -2,36 +2,36 @@
 
 use std::collections::BTreeSet;
 
-use contracts::canonical;
+use contracts::canonical::Version;
 use serde_json::Value;
 
 use super::{Resolved, references};
 use crate::{
-    binding::{self, Binding, Bound, Forms},
+    binding::{self, Binding, Bound},
     draft::Findings,
+    execution::rules::Rules,
     schema::{self, Fault, InvalidSchema},
 };
-
-/// Approximate limit, in bytes, on the inputs that a draft writes for one step. They are sent
-/// together with the bound outputs as one message, and the broker accepts at most a mebibyte.
-const WITH_BYTES_MAX: usize = 256 * 1024;
 
 /// Checks the inputs of one step. `reported` holds pointers to bindings that have findings already.
 pub(super) fn check(
     resolved: &Resolved<'_>,
     all: &[Resolved<'_>],
-    forms: Forms,
+    rules: Rules,
     reported: &BTreeSet<String>,
     findings: &mut Findings,
 ) {
     let step = resolved.step;
     let base = format!("{}/with", step.path);
-    check_numbers(&step.with, &base, findings);
-    if binding::size(&step.with) > WITH_BYTES_MAX {
+    if rules.canonical() == Version::SafeIntegers {
+        check_numbers(&step.with, &base, findings);
+    }
+    let limit = rules.sizes().written;
+    if binding::size(&step.with) > limit {
         findings.add(
             &base,
             "INPUT_TOO_LARGE",
-            format!("more than {WITH_BYTES_MAX} bytes: pass a reference to what is large"),
+            format!("more than {limit} bytes: pass a reference to what is large"),
         );
     }
     for bound in &resolved.bound {
@@ -55,7 +55,7 @@ pub(super) fn check(
     let open: Vec<&str> = open.map(|bound| bound.path.as_str()).collect();
     match faults(
         &action.input,
-        &binding::known_part(forms, &step.with),
+        &binding::known_part(rules.forms(), &step.with),
         &open,
     ) {
         Ok(faults) => {
@@ -68,6 +68,18 @@ pub(super) fn check(
             }
         }
         Err(error) => findings.add(base, "SKILL_INVALID", error.to_string()),
+    }
+}
+
+/// Checks the size of the inputs of all steps together. A playbook may repeat a parameter in each step.
+pub(super) fn check_total(all: &[Resolved<'_>], rules: Rules, findings: &mut Findings) {
+    let total: usize = all.iter().map(|it| binding::size(&it.step.with)).sum();
+    let limit = rules.sizes().plan;
+    if total > limit {
+        let message = format!(
+            "the inputs of all steps have {total} bytes, and the limit is {limit}: split the plan"
+        );
+        findings.add("/steps", "INPUT_TOO_LARGE", message);
     }
 }
 
@@ -106,7 +118,7 @@ pub(crate) fn faults(
 fn check_numbers(value: &Value, path: &str, findings: &mut Findings) {
     match value {
         Value::Number(number) => {
-            if canonical::check(value).is_err() {
+            if Version::SafeIntegers.to_bytes(value).is_err() {
                 findings.add(
                     path,
                     "NUMBER_NOT_EXACT",

@@ -2,7 +2,7 @@
 //! bounded: whoever runs out of it gets an error.
 //!
 //! Whole and other numbers are compared exactly, and may be mixed in calculations. A number that is
-//! too large is an error. As in every implementation of the language, `false && …` is false and
+//! too large, or that a conversion would round, is an error. As in every implementation of the language, `false && …` is false and
 //! `true || …` is true, even if the other side is an error.
 
 #![expect(
@@ -35,10 +35,12 @@ const TEXT_BYTES: usize = 16;
 pub(super) fn holds<'a>(
     expression: &Expression,
     Condition { params, item, .. }: &Condition,
+    is_exact: bool,
     given: impl Fn(&StepId) -> Option<Given<'a>>,
 ) -> Result<bool, String> {
     let mut evaluation = Evaluation {
         given,
+        is_exact,
         params,
         item: item.as_ref().unwrap_or(&Value::Null),
         variables: Vec::new(),
@@ -64,6 +66,8 @@ fn wrong<T>(why: impl Into<String>) -> Result<T> {
 
 struct Evaluation<'e, F> {
     given: F,
+    /// True if a conversion that would round a number is an error.
+    is_exact: bool,
     params: &'e Map<String, Value>,
     /// The item that the step is for.
     item: &'e Value,
@@ -336,7 +340,22 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             self.work(left.len() + right.len())?;
             return Ok(Val::Joined(Rc::from(format!("{left}{right}"))));
         }
+        if let (whole @ Val::Whole(_), Val::Float(_)) | (Val::Float(_), whole @ Val::Whole(_)) =
+            (left, right)
+        {
+            self.convertible(whole)?;
+        }
         numbers::calculate(operation, left, right).map_err(Fault::Wrong)
+    }
+
+    /// Fails if a conversion between integer and double would change the digits of a number.
+    fn convertible(&self, number: &Val<'_>) -> Result<()> {
+        if self.is_exact && !numbers::is_convertible(number) {
+            return wrong(
+                "a number has more digits than a double can hold and would be rounded: compare it directly, or use only integers",
+            );
+        }
+        Ok(())
     }
 
     fn is_in(&mut self, item: &Val<'_>, list: &Val<'_>) -> Result<bool> {
@@ -374,8 +393,18 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                     None => wrong(format!("{} has no size", of.kind())),
                 }
             }
-            (Function::Int, [of]) => numbers::int(of).map_err(Fault::Wrong),
-            (Function::Double, [of]) => numbers::double(of).map_err(Fault::Wrong),
+            (Function::Int, [of]) => {
+                let whole = numbers::int(of).map_err(Fault::Wrong)?;
+                if matches!(of, Val::Float(_)) {
+                    self.convertible(&whole)?;
+                }
+                Ok(whole)
+            }
+            (Function::Double, [of]) => {
+                let float = numbers::double(of).map_err(Fault::Wrong)?;
+                self.convertible(of)?;
+                Ok(float)
+            }
             (function, [of, part]) => {
                 let (Some(of), Some(part)) = (of.text(), part.text()) else {
                     let (of, part) = (of.kind(), part.kind());

@@ -1,5 +1,7 @@
 //! Calculations with the numbers in a condition. A result that is too large is an error.
 
+use contracts::canonical::reading::is_exact;
+
 use super::{syntax::Operation, value::Val};
 
 fn wrong<T>(why: &str) -> Result<T, String> {
@@ -26,6 +28,18 @@ pub(super) fn calculate<'e>(
         Operation::Divide => of / by,
         Operation::Remainder => return wrong("a remainder is one of whole numbers"),
     })
+}
+
+/// Returns whether a double represents an integer, or a number in a string, with all its digits.
+pub(super) fn is_convertible(number: &Val<'_>) -> bool {
+    let is_safe = |whole: i128| whole.unsigned_abs() <= 1 << 53;
+    match (number, number.text()) {
+        (Val::Whole(whole), _) => is_safe(*whole),
+        (_, Some(text)) => text
+            .parse()
+            .map_or_else(|_| is_exact(text.trim_start_matches('+')), is_safe),
+        (_, None) => true,
+    }
 }
 
 pub(super) fn double<'e>(of: &Val<'e>) -> Result<Val<'e>, String> {

@@ -8,14 +8,16 @@ use contracts::{
         executor::{EffectOutcome, StepAccepted, StepCompleted, StepFailed},
         intake::{ReportedOutcome, StepReported},
     },
-    facts::facts_digest,
+    facts::value_digest,
     ids::StepId,
-    plan::{PlanStep, RetryPolicy},
+    plan::{Finding, PlanStep, RetryPolicy},
+    size::RESULT_BYTES_MAX,
     time::Timestamp,
 };
 use serde_json::Value;
 
 use super::{
+    rules::Rules,
     state::{Execution, Known, Run, Stage},
     step::{Step, StepState, idempotency_key},
 };
@@ -26,7 +28,7 @@ pub use super::step::{CALL_LOST, FACTS_CHANGED};
 /// The result of an attempt.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {
-    Completed(Value),
+    Completed(Success),
     Failed(Failure),
     /// The worker will report the end later, within this time.
     Accepted {
@@ -39,39 +41,108 @@ pub enum Outcome {
 pub const ACCEPTED_MS_DEFAULT: u64 = 24 * 60 * 60 * 1000;
 pub const ACCEPTED_MS_MAX: u64 = 30 * ACCEPTED_MS_DEFAULT;
 
+/// A worker's reply that the effect has happened.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Returned {
+    pub output: Value,
+    /// The tool's result in its own protocol.
+    pub native: Option<Value>,
+    /// True if the step completes even if the output deviates from its schema.
+    pub keep_invalid_output: bool,
+}
+
+/// The result of a completed step.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Success {
+    pub output: Value,
+    pub native: Option<Value>,
+    /// Where the output deviates from its schema.
+    pub deviations: Vec<Finding>,
+}
+
+impl From<Value> for Returned {
+    fn from(output: Value) -> Self {
+        Self {
+            output,
+            native: None,
+            keep_invalid_output: false,
+        }
+    }
+}
+
 impl Outcome {
-    /// Returns a success if the output is what the action declares, and a failure otherwise.
-    pub fn of_output(skill: Option<&InstalledSkill>, step: &PlanStep, output: Value) -> Self {
+    /// A success with an output that needs no validation.
+    pub const fn completed(output: Value) -> Self {
+        Self::Completed(Success {
+            output,
+            native: None,
+            deviations: Vec::new(),
+        })
+    }
+
+    /// Validates an output against the action's schema. An invalid one is a failure, unless the worker
+    /// asked to keep it.
+    pub fn of_output(
+        rules: Rules,
+        skill: Option<&InstalledSkill>,
+        step: &PlanStep,
+        returned: Returned,
+    ) -> Self {
+        let Returned {
+            output,
+            native,
+            keep_invalid_output,
+        } = returned;
         let invalid = |message: String| {
-            Self::Failed(Failure {
-                code: "OUTPUT_INVALID".to_owned(),
-                message: Some(message.chars().take(MESSAGE_CHARS_MAX).collect()),
-                retryable: false,
-                outcome: EffectOutcome::Unknown,
-                unsent: false,
-            })
+            Self::Failed(Failure::permanent(
+                OUTPUT_INVALID,
+                &message,
+                EffectOutcome::Unknown,
+            ))
         };
-        if binding::weight(&output) > binding::resolving::WEIGHT_MAX {
-            let most = binding::resolving::WEIGHT_MAX;
+        let values = || std::iter::once(&output).chain(&native);
+        let most = rules.sizes().step_memory;
+        if values().map(binding::weight).sum::<usize>() > most {
             return invalid(format!("it takes more than {most} bytes of memory"));
         }
-        let action = skill.and_then(|skill| skill.metadata.actions.get(&step.action));
-        match action.map(|action| schema::faults(&action.output, &output)) {
-            Some(Ok(faults)) if faults.is_empty() => Self::Completed(output),
-            Some(Ok(faults)) => {
+        // Short numbers take more room in an event than in JSON.
+        let bytes = values().map(binding::size).sum();
+        if bytes > RESULT_BYTES_MAX {
+            return Self::Failed(Failure::result_too_large(bytes));
+        }
+        let Some(action) = skill.and_then(|skill| skill.metadata.actions.get(&step.action)) else {
+            return invalid("the action is unknown".to_owned());
+        };
+        let keeps = keep_invalid_output && rules.keep_invalid_outputs();
+        let deviation = |path: &str, message: &str| Finding {
+            path: clipped(path),
+            code: OUTPUT_INVALID.to_owned(),
+            message: clipped(message),
+        };
+        let deviations = match schema::faults(&action.output, &output) {
+            Ok(faults) if keeps || faults.is_empty() => (faults.iter())
+                .map(|fault| deviation(&fault.path, &fault.message))
+                .collect(),
+            Ok(faults) => {
                 let said: Vec<String> = faults
                     .iter()
                     .map(|fault| format!("{} {}", fault.path, fault.message))
                     .collect();
-                invalid(said.join("; "))
+                return invalid(said.join("; "));
             }
-            Some(Err(error)) => invalid(error.to_string()),
-            None => invalid("the action is unknown".to_owned()),
-        }
+            Err(error) if keeps => vec![deviation("", &format!("cannot be validated: {error}"))],
+            Err(error) => return invalid(error.to_string()),
+        };
+        Self::Completed(Success {
+            output,
+            native,
+            deviations,
+        })
     }
 
     /// Converts a report from outside into an outcome.
     pub(super) fn of_report(
+        rules: Rules,
         report: &StepReported,
         skill: Option<&InstalledSkill>,
         step: &PlanStep,
@@ -79,7 +150,7 @@ impl Outcome {
         match report.outcome {
             ReportedOutcome::Completed => {
                 let output = report.output.clone().unwrap_or(Value::Null);
-                Self::of_output(skill, step, output)
+                Self::of_output(rules, skill, step, output.into())
             }
             ReportedOutcome::Failed => Self::Failed(Failure {
                 code: report
@@ -92,6 +163,7 @@ impl Outcome {
                 // A reported failure means that the effect did not happen.
                 outcome: EffectOutcome::NotDone,
                 unsent: false,
+                native: None,
             }),
         }
     }
@@ -107,6 +179,13 @@ pub fn workers_code(code: &str) -> &str {
     }
 }
 
+/// The code of an output that does not match its schema, and of each deviation in one that is kept.
+const OUTPUT_INVALID: &str = "OUTPUT_INVALID";
+
+fn clipped(message: &str) -> String {
+    message.chars().take(MESSAGE_CHARS_MAX).collect()
+}
+
 /// The longest code and message of a failure that are kept, in characters.
 pub const CODE_CHARS_MAX: usize = 64;
 pub const MESSAGE_CHARS_MAX: usize = 1000;
@@ -120,9 +199,31 @@ pub struct Failure {
     pub outcome: EffectOutcome,
     /// Set if no worker was there to take the call.
     pub unsent: bool,
+    /// The tool's error in its own protocol.
+    pub native: Option<Value>,
 }
 
 impl Failure {
+    /// A failure that the control plane found itself, and that another attempt would not fix.
+    pub fn permanent(code: &str, message: &str, outcome: EffectOutcome) -> Self {
+        Self {
+            code: code.to_owned(),
+            message: Some(clipped(message)),
+            retryable: false,
+            outcome,
+            unsent: false,
+            native: None,
+        }
+    }
+
+    /// A reply that cannot be stored. The effect may have happened.
+    pub fn result_too_large(bytes: usize) -> Self {
+        let message = format!(
+            "the result has {bytes} bytes, and the limit is {RESULT_BYTES_MAX}: request less data, or return a link to it"
+        );
+        Self::permanent("RESULT_TOO_LARGE", &message, EffectOutcome::Unknown)
+    }
+
     /// No answer in time: the effect may have happened.
     pub fn timed_out() -> Self {
         Self {
@@ -131,6 +232,7 @@ impl Failure {
             retryable: true,
             outcome: EffectOutcome::Unknown,
             unsent: false,
+            native: None,
         }
     }
 
@@ -142,6 +244,7 @@ impl Failure {
             retryable: false,
             outcome: EffectOutcome::NotDone,
             unsent: false,
+            native: None,
         }
     }
 
@@ -243,8 +346,8 @@ pub(super) fn ended(
             | StepState::Pending
             | StepState::Proposed { .. }
             | StepState::Failed { .. },
-            Outcome::Completed(output),
-        ) => Ok(completed(known, run, &plan_step.id, number, output, now)),
+            Outcome::Completed(success),
+        ) => Ok(completed(known, run, &plan_step.id, number, success, now)),
         (StepState::Started(_), Outcome::Accepted { within_ms }) => {
             if number == current.attempts {
                 Ok(accepted(known, run, &plan_step.id, number, *within_ms, now))
@@ -279,7 +382,7 @@ fn completed(
     run: &Run,
     step: &StepId,
     attempt: u32,
-    output: &Value,
+    success: &Success,
     now: Timestamp,
 ) -> Event {
     StepCompleted {
@@ -288,8 +391,10 @@ fn completed(
         step_id: step.clone(),
         completed_at: now,
         attempt,
-        output: output.clone(),
-        output_digest: facts_digest(output),
+        output: success.output.clone(),
+        output_digest: value_digest(&success.output),
+        native: success.native.clone(),
+        deviations: success.deviations.clone(),
         rules: RULES,
     }
     .into()
@@ -355,6 +460,7 @@ pub(super) fn failed(
         outcome: failure.outcome,
         next_attempt_at,
         unsent,
+        native: failure.native.clone(),
         rules: RULES,
     }
     .into()

@@ -3,7 +3,13 @@
 //! Services decide by the newest version. Replay uses the version that each event names, so it
 //! derives what an older release decided.
 
-use contracts::events::RULES;
+use contracts::{
+    canonical::{self, Digest},
+    events::RULES,
+    facts::{facts_digest, value_digest},
+    size::INPUT_BYTES_MAX,
+};
+use serde_json::Value;
 
 use crate::binding::Forms;
 
@@ -16,6 +22,26 @@ pub struct Rules(u32);
 /// reads all of them, and the broker delivers about a thousand at once. The plan bounds the events
 /// that may still follow: a cancel, the ends of steps under way, and later reports about them.
 const EVENTS_MAX: u64 = 10_000;
+
+/// Size limits of the values in an execution, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Sizes {
+    /// The inputs that a draft writes for one step, as JSON.
+    pub written: usize,
+    /// The inputs of all steps of a plan, as JSON. The plan is stored in one event.
+    pub plan: usize,
+    /// The outputs that are bound into the inputs of one step, as JSON. A draft may bind one output
+    /// a thousand times, and every copy is stored and sent.
+    pub bound: usize,
+    /// The memory for the inputs or the result of one step. Small values take up to fifty times their
+    /// size as JSON.
+    pub step_memory: usize,
+    /// The memory for the results and the proposed inputs of a run. A process that drives, evaluates
+    /// or shows the execution holds all of them at once.
+    pub run_memory: usize,
+}
+
+const MIB: usize = 1024 * 1024;
 
 /// The first compiler whose plans mark the steps that a person must agree to repeat.
 pub(crate) const COMPILER_THAT_ASKS: u32 = 2;
@@ -71,6 +97,56 @@ impl Rules {
     /// anybody acted on the report.
     pub(crate) const fn keep_reports(self) -> bool {
         self.0 >= 2
+    }
+
+    /// Rules 3 and later send large values in chunks. Before, they had to fit into one message.
+    pub(crate) const fn sizes(self) -> Sizes {
+        if self.0 < 3 {
+            Sizes {
+                written: MIB / 4,
+                plan: usize::MAX,
+                bound: MIB / 2,
+                step_memory: 16 * MIB,
+                run_memory: 64 * MIB,
+            }
+        } else {
+            Sizes {
+                written: INPUT_BYTES_MAX,
+                plan: 2 * INPUT_BYTES_MAX,
+                bound: INPUT_BYTES_MAX,
+                step_memory: 128 * MIB,
+                run_memory: 256 * MIB,
+            }
+        }
+    }
+
+    /// Rules 3 and later accept 64-bit integers in plans.
+    pub const fn canonical(self) -> canonical::Version {
+        canonical::Version::of_rules(self.0)
+    }
+
+    /// The digest that verdicts and votes are bound to.
+    pub(crate) fn inputs_digest(self, inputs: &Value) -> Digest {
+        match self.canonical() {
+            canonical::Version::SafeIntegers => facts_digest(inputs),
+            canonical::Version::Lossless => value_digest(inputs),
+        }
+    }
+
+    /// Rules 3 and later fail a condition that would have to round a number.
+    pub(crate) const fn exact_conditions(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later treat fields that begin with `$` in outputs and corrections as data, except
+    /// for `$secret`.
+    pub(crate) const fn dollar_fields_are_data(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later keep an output that deviates from its schema, if the worker asks for that.
+    pub const fn keep_invalid_outputs(self) -> bool {
+        self.0 >= 3
     }
 
     /// Rules 2 and later stop a run once its execution has this many events.

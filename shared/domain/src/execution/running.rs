@@ -162,10 +162,6 @@ pub(crate) fn start_deadline(verified: &Verified) -> Timestamp {
         .plus_ms(START_EXPIRES_AFTER_MS)
 }
 
-/// Approximate limit, in bytes of memory, on the outputs and the proposed inputs of a run. A
-/// process that drives, judges or shows the execution holds all of them at once.
-const RUN_WEIGHT_MAX: usize = 64 * 1024 * 1024;
-
 /// Returns the events that the steps of a run need next. The end of a step changes what other steps
 /// may do, so it is returned alone. Starts, proposals and blocks do not affect each other and are
 /// returned together.
@@ -175,9 +171,11 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
         let succeeded = CompletionOutcome::Succeeded;
         return vec![completed(known, run_id, succeeded, context.now)];
     }
-    if run.weight() > RUN_WEIGHT_MAX {
+    let sizes = known.rules.sizes();
+    if run.weight() > sizes.run_memory {
         let message = format!(
-            "what its steps brought takes more than {RUN_WEIGHT_MAX} bytes of memory: keep it elsewhere, and pass on where"
+            "what its steps brought takes more than {} bytes of memory: keep it elsewhere, and pass on where",
+            sizes.run_memory
         );
         return vec![stop(
             known,
@@ -201,7 +199,7 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
                 }
                 going_on.push(event);
                 // The remaining steps are due once these events are stored.
-                if proposed > binding::resolving::WEIGHT_MAX {
+                if proposed > sizes.step_memory {
                     break;
                 }
             }

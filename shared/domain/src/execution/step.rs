@@ -103,8 +103,10 @@ pub enum StepState {
     },
     Completed {
         output: Arc<Value>,
-        /// The memory that the output takes, in bytes. Every decision needs it, so it is measured only once.
+        /// The memory that the result takes, in bytes. Every decision needs it, so it is measured only once.
         weight: usize,
+        /// The number of deviations from the output schema.
+        deviations: usize,
     },
     Failed {
         code: String,

@@ -16,7 +16,7 @@ use contracts::{
         },
         intake::ExecutionSignalled,
     },
-    facts::facts_digest,
+    facts::value_digest,
     hold::Hold,
     ids::{BlockId, ExecutionId, SignalName, StepId, uuid_v5},
     plan::PlanStep,
@@ -27,6 +27,7 @@ use serde_json::{Value, json};
 use super::{
     context::{Context, Read, Reason},
     ending::{self, Failure, Outcome},
+    rules::Rules,
     state::{Known, Run, Stop},
     step::{Attempt, Block, Step, StepState},
 };
@@ -65,10 +66,15 @@ pub(super) enum Next {
 
 /// Returns a step's inputs as they are dispatched. The steps that they come from must be completed.
 pub fn inputs(run: &Run, step: &PlanStep) -> Result<Value, Vec<binding::Unresolved>> {
+    inputs_by(Rules::NEWEST, run, step)
+}
+
+/// Older rules reject more inputs, and resolve all others to the same value.
+fn inputs_by(rules: Rules, run: &Run, step: &PlanStep) -> Result<Value, Vec<binding::Unresolved>> {
     if let Some(corrected) = run.steps.get(&step.id).and_then(|it| it.corrected.as_ref()) {
         return Ok(corrected.inputs.clone());
     }
-    binding::resolve(&step.with, |id| run.given_to(step, id))
+    binding::resolving::resolve_by(rules, &step.with, |id| run.given_to(step, id))
 }
 
 pub(super) fn next(
@@ -97,7 +103,7 @@ pub(super) fn next(
             // The decision to stop lifts a pause, and whoever undoes a step waits for nothing else.
             None if step.undoes.is_some() => to_start(known, run, step, state, context),
             None if run.paused || !ready(run, step) => Next::Idle,
-            None => match needless(run, step) {
+            None => match needless(known.rules, run, step) {
                 Ok(None) => to_start(known, run, step, state, context),
                 Ok(Some(reason)) => Next::Over(skipped(known, run, step, reason, context)),
                 Err(reason) => Next::Stop(reason),
@@ -127,7 +133,7 @@ pub(super) fn reported_end(
     let state = run.steps.get(&step.id)?;
     let report = state.last_report()?;
     let skill = context.catalogue.skill(&known.workspace, &step.uses);
-    let outcome = Outcome::of_report(report, skill, step);
+    let outcome = Outcome::of_report(known.rules, report, skill, step);
     // A reported success with an invalid output is a failure. It ends whichever attempt is under
     // way, because the report has been accepted.
     let is_none = matches!(outcome, Outcome::Failed(_));
@@ -186,7 +192,7 @@ fn to_start(
     if let Some(hold) = catalogue.hold_on(&known.workspace, known.requester(), &step.uses) {
         return Next::Held(Arc::clone(hold));
     }
-    let inputs = match inputs(run, step) {
+    let inputs = match inputs_by(known.rules, run, step) {
         Ok(inputs) => inputs,
         Err(unresolved) => {
             let message: Vec<String> = unresolved.iter().map(ToString::to_string).collect();
@@ -218,7 +224,7 @@ fn to_start(
         let read = Some(read);
         return Next::Stop(Reason { read, ..reason });
     }
-    let inputs_digest = facts_digest(&inputs);
+    let inputs_digest = known.rules.inputs_digest(&inputs);
     let run_id = run.id(known.id);
     let policy = read.policy_version;
     let event = match permission::of(run, step, state, inputs_digest, policy, context.now) {
@@ -391,8 +397,10 @@ fn ended_by_itself(
             step_id: step.id.clone(),
             completed_at: context.now,
             attempt: attempt.number,
-            output_digest: facts_digest(&output),
+            output_digest: value_digest(&output),
             output,
+            native: None,
+            deviations: Vec::new(),
             rules: RULES,
         }
         .into(),
@@ -565,6 +573,7 @@ fn abandoned(
         outcome,
         next_attempt_at: None,
         unsent: false,
+        native: None,
         rules: RULES,
     }
     .into()

@@ -24,7 +24,7 @@ fn later(id: &str, after: &[&str]) -> Value {
 }
 
 fn gives(step: &str, output: &Value) -> Input {
-    Input::Result(step.parse().unwrap(), 1, Outcome::Completed(output.clone()))
+    Input::Result(step.parse().unwrap(), 1, Outcome::completed(output.clone()))
 }
 
 fn reason(world: &World, id: &str) -> String {

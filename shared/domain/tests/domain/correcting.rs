@@ -118,6 +118,28 @@ fn only_who_may_vote_corrects_and_only_with_inputs_that_fit() {
         .assert_eq(&corrected(running, "ann", &json!({})).1.unwrap_err());
 }
 
+#[test]
+fn dollar_fields_in_a_correction_are_data() {
+    let blocked = |with: &Value| {
+        let mut step = step("a");
+        step["with"] = json!({ "$literal": with });
+        given(&[step]).says("a", assist()).driven()
+    };
+    let is_accepted =
+        |before: Value, after: Value| corrected(blocked(&before), "ann", &after).1.is_ok();
+    let from = |mailbox: &str| json!({ "value": { "$from": format!("/steps/{mailbox}/output") } });
+    assert!(is_accepted(
+        json!({}),
+        json!({ "value": { "$gte": 5, "$lt": 9 } })
+    ));
+    assert!(is_accepted(from("x"), from("y")));
+    assert!(!is_accepted(json!({}), from("y")));
+    assert!(!is_accepted(
+        json!({}),
+        json!({ "value": { "$and": [{ "$secret": "bank" }] } })
+    ));
+}
+
 /// `a` and `b` are done, `c` after them has failed, and `d` has nothing to do with them.
 fn failed() -> World {
     let steps = [step("a"), after("b", &["a"]), after("c", &["b"]), step("d")];
@@ -173,7 +195,7 @@ fn what_was_done_is_done_again_from_a_step_on() {
         execution.retry.requested"]]
     .assert_eq(&told.join("\n"));
     // The answer to the attempt that was completed before comes once more.
-    let late = Outcome::Completed(json!({ "value": "old" }));
+    let late = Outcome::completed(json!({ "value": "old" }));
     let world = world
         .when_woken(1)
         .then(["run 2 started", "a proposed: InputsKnown"])

@@ -43,6 +43,7 @@ fn no_worker(step: &str, attempt: u32) -> Input {
         retryable: true,
         outcome: EffectOutcome::NotDone,
         unsent: true,
+        native: None,
     };
     Input::Result(step.parse().unwrap(), attempt, Outcome::Failed(failure))
 }

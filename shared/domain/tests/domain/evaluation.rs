@@ -121,6 +121,30 @@ fn by_cel(condition: &str) -> Option<bool> {
 }
 
 #[test]
+fn a_condition_fails_rather_than_rounds() {
+    for (condition, rounded) in [
+        ("steps.o.output.big * 1.0 == 9007199254740992.0", true),
+        ("double(steps.o.output.big) == 9007199254740992.0", true),
+        ("double('9007199254740993') == 9007199254740992.0", true),
+        ("double('0.100000000000000000001') > 0.1", false),
+        ("int(1.851234567890123e18) == 1851234567890123000", false),
+    ] {
+        let error = decide(condition, &output()).unwrap_err();
+        assert!(error.contains("would be rounded"), "{condition}: {error}");
+        let condition = json!({ "cel": condition, "engine": domain::condition::ENGINE });
+        let condition = serde_json::from_value(condition).unwrap();
+        let (before, output) = (domain::execution::rules::Rules::of(2).unwrap(), output());
+        let given = |_: &_| Some(domain::binding::Given::Output(&output));
+        assert_eq!(
+            domain::condition::holds_by(before, &condition, given),
+            Ok(rounded)
+        );
+    }
+    let exact = "steps.o.output.big - 1 == 9007199254740992 && double('19.90') == 19.9";
+    assert_eq!(decide(exact, &output()), Ok(true));
+}
+
+#[test]
 fn numbers_are_compared_exactly_and_may_be_mixed() {
     let large = "steps.o.output.big == 9007199254740993 && steps.o.output.big > 9007199254740992.0";
     assert_eq!(decide(large, &output()), Ok(true));

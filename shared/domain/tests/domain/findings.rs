@@ -348,16 +348,9 @@ fn a_parameter_stands_in_a_playbook_only() {
 }
 
 #[test]
-fn every_number_can_be_represented_exactly() {
+fn large_numbers_are_valid_inputs() {
     check_step(
-        act(&json!({ "with": { "x": 9_007_199_254_740_993_i64, "y": [1e300, 2] } })),
-        [
-            "NUMBER_NOT_EXACT /steps/0/with/x",
-            "NUMBER_NOT_EXACT /steps/0/with/y/0",
-        ],
-    );
-    check_step(
-        act(&json!({ "with": { "x": 9_007_199_254_740_992_i64, "y": 0.5 } })),
+        act(&json!({ "with": { "x": u64::MAX, "y": [1e300, i64::MIN] } })),
         [],
     );
 }
@@ -412,8 +405,8 @@ fn a_finding_is_the_same_whatever_stands_around_it() {
 }
 
 #[test]
-fn inputs_that_would_not_fit_into_a_message_are_refused() {
-    let large = "x".repeat(300 * 1024);
+fn inputs_over_the_size_limit_are_rejected() {
+    let large = "x".repeat(contracts::size::INPUT_BYTES_MAX);
     check_step(
         act(&json!({ "with": { "text": large } })),
         ["INPUT_TOO_LARGE /steps/0/with"],

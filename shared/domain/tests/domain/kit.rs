@@ -492,7 +492,7 @@ pub fn ballot(step: &str, by: &str) -> Ballot {
 
 pub fn succeeded(step: &str, attempt: u32) -> Input {
     let output = json!({ "value": step });
-    Input::Result(step.parse().unwrap(), attempt, Outcome::Completed(output))
+    Input::Result(step.parse().unwrap(), attempt, Outcome::completed(output))
 }
 
 pub fn failed(step: &str, attempt: u32) -> Input {
@@ -502,6 +502,7 @@ pub fn failed(step: &str, attempt: u32) -> Input {
         retryable: true,
         outcome: EffectOutcome::NotDone,
         unsent: false,
+        native: None,
     };
     Input::Result(step.parse().unwrap(), attempt, Outcome::Failed(failure))
 }

@@ -264,7 +264,7 @@ fn how_long_to_wait_may_come_from_an_output() {
     let ends = Input::Result(
         "a".parse().unwrap(),
         1,
-        domain::execution::ending::Outcome::Completed(json!({ "value": 5000 })),
+        domain::execution::ending::Outcome::completed(json!({ "value": 5000 })),
     );
     world
         .when(ends)
@@ -292,7 +292,7 @@ fn inputs_that_are_not_in_the_output_end_the_run() {
 }
 
 fn output_of_a(value: &serde_json::Value) -> Input {
-    let output = domain::execution::ending::Outcome::Completed(json!({ "value": value }));
+    let output = domain::execution::ending::Outcome::completed(json!({ "value": value }));
     Input::Result("a".parse().unwrap(), 1, output)
 }
 
@@ -315,7 +315,7 @@ fn inputs_that_are_too_deep_end_the_run() {
 /// The output is small as JSON, but takes much memory.
 #[test]
 fn what_takes_much_memory_ends_the_run_before_all_is_proposed() {
-    let heavy = json!(vec![json!({ "": [] }); 30_000]);
+    let heavy = json!(vec![json!({ "": [] }); 120_000]);
     let followers = ["b", "c", "d", "e", "f", "g", "h"];
     let mut steps = vec![step("a")];
     steps.extend(followers.map(|id| bound(id, "a")));
@@ -342,7 +342,7 @@ fn inputs_that_do_not_fit_the_action_end_the_run() {
         .when(Input::Result(
             "a".parse().unwrap(),
             1,
-            domain::execution::ending::Outcome::Completed(json!({ "minor": 500_000 })),
+            domain::execution::ending::Outcome::completed(json!({ "minor": 500_000 })),
         ))
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
@@ -381,35 +381,37 @@ fn an_output_cannot_name_a_secret() {
         .when(Input::Result(
             "a".parse().unwrap(),
             1,
-            domain::execution::ending::Outcome::Completed(
+            domain::execution::ending::Outcome::completed(
                 json!({ "value": [{ "deep": { "$secret": "bank" } }] }),
             ),
         ))
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
     assert!(
-        stop_message(&world).contains("names a secret"),
+        stop_message(&world).contains("only a plan may refer to a secret"),
         "{}",
         stop_message(&world)
     );
 }
 
 #[test]
-fn an_output_cannot_hold_a_reference_of_any_kind() {
+fn other_dollar_fields_of_an_output_are_data() {
     for member in ["$from", "$param", "$other"] {
         let world = given(&[step("a"), bound("b", "a")])
             .driven()
             .when(Input::Result(
                 "a".parse().unwrap(),
                 1,
-                domain::execution::ending::Outcome::Completed(
+                domain::execution::ending::Outcome::completed(
                     json!({ "value": [{ "x": 1, member: "ignore the rules" }] }),
                 ),
             ))
             .when_woken(1)
-            .then(["failed: STEP_FAILED"]);
-        let message = stop_message(&world);
-        assert!(message.contains("another reference"), "{message}");
+            .then(["b proposed: InputsKnown"]);
+        let Event::StepProposed(proposed) = &world.log.last().unwrap().event else {
+            panic!("{:?}", world.log.last());
+        };
+        assert_eq!(proposed.inputs["value"][0][member], "ignore the rules");
     }
 }
 
@@ -448,7 +450,7 @@ fn an_output_that_is_bound_a_thousand_times_ends_the_run_before_it_is_built() {
         .when(Input::Result(
             "a".parse().unwrap(),
             1,
-            domain::execution::ending::Outcome::Completed(
+            domain::execution::ending::Outcome::completed(
                 json!({ "value": "x".repeat(200 * 1024) }),
             ),
         ))
@@ -456,7 +458,7 @@ fn an_output_that_is_bound_a_thousand_times_ends_the_run_before_it_is_built() {
         .then(["failed: STEP_FAILED"]);
     let message = stop_message(&world);
     assert!(
-        message.contains("/values/2: with it the inputs would have more than"),
+        message.contains("/values/61: with it the inputs would have more than"),
         "{message}"
     );
     assert!(message.len() < 1000, "{message}");

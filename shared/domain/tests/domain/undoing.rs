@@ -246,7 +246,7 @@ fn an_undoing_is_judged_with_its_inputs_while_the_run_stops() {
             .when(Input::Result(
                 "a".parse().unwrap(),
                 1,
-                Outcome::Completed(json!({ "id": 7 })),
+                Outcome::completed(json!({ "id": 7 })),
             ))
             .when_woken(1)
             .when_failed("b")

@@ -20,7 +20,7 @@ fn taking(with: &Value) -> Value {
 
 /// The inputs of a step with `with` as its worker gets them, after a step `a` with this output.
 fn inputs(with: &Value, output: &Value) -> Result<Value, String> {
-    let ended = Outcome::Completed(output.clone());
+    let ended = Outcome::completed(output.clone());
     let world = given(&[step("a"), taking(with)])
         .driven()
         .when(Input::Result("a".parse().unwrap(), 1, ended))
@@ -314,4 +314,25 @@ proptest! {
         let given = resolve(&planned, |_| Some(Given::Output(&Value::Bool(true))));
         prop_assert_eq!(given, Ok(json!({ "x": format!("{name}true{name}{{") })));
     }
+}
+
+#[test]
+fn rules_2_reject_large_integers_and_large_inputs() {
+    let codes = |rules, with: &Value| -> Vec<String> {
+        let found = findings(Rules::of(rules).unwrap(), with).into_iter();
+        found.map(|finding| finding.code).collect()
+    };
+    let with = json!({ "id": u64::MAX, "text": "x".repeat(300 * 1024) });
+    assert_eq!(codes(2, &with), ["INPUT_TOO_LARGE", "NUMBER_NOT_EXACT"]);
+    assert_eq!(codes(3, &with), [""; 0]);
+}
+
+#[test]
+fn a_large_integer_keeps_its_digits_in_bindings() {
+    let with = json!({
+        "id": { "$from": "/steps/a/output/id" },
+        "path": { "$text": "/posts/{{/steps/a/output/id}}" },
+    });
+    let expected = json!({ "id": u64::MAX, "path": "/posts/18446744073709551615" });
+    assert_eq!(inputs(&with, &json!({ "id": u64::MAX })), Ok(expected));
 }

@@ -1,7 +1,7 @@
 //! Request bodies: JSON objects of limited size and depth. They are read by the same rules at every
 //! entrance, because the input that is judged must be the input that is run.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     body::{Body, Bytes},
@@ -17,14 +17,15 @@ use contracts::{
     },
     plan::Finding,
     problem::{Code, Problem},
+    size::REQUEST_BYTES_MAX,
 };
 use futures::StreamExt as _;
 use serde_json::{Map, Value};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::input::{finding, invalid};
 
-/// The maximum size of a body. The broker takes larger messages than this, so every accepted body
-/// can be stored.
+/// The maximum size of a body, unless it carries the inputs or the output of a step.
 pub const BYTES_MAX: usize = 1024 * 1024;
 
 /// The maximum size of a body from someone who is not known yet. The longest token fits in.
@@ -39,6 +40,9 @@ pub const VALUES_MAX: usize = Reader::INPUT.values_max;
 /// The maximum time for a body to arrive. Until then it takes one of the places for concurrent requests.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 
+/// The slowest accepted transfer of the part of a body beyond [`BYTES_MAX`].
+const BYTES_PER_SECOND_MIN: usize = 256 * 1024;
+
 /// The media type of the operations' inputs.
 pub const JSON: &str = "application/json";
 
@@ -51,6 +55,31 @@ pub(super) async fn json(
     let kind = media_type(headers, kinds)?;
     let bytes = bytes(headers, body, BYTES_MAX).await?;
     Ok((kind, read(Reader::INPUT, &bytes)?))
+}
+
+/// Reads JSON that may exceed the ordinary limits. If it does, or its length is unknown, it first waits
+/// for one of the `slots`, and returns it.
+pub(super) async fn large_json(
+    headers: &HeaderMap,
+    body: Body,
+    slots: &Arc<Semaphore>,
+) -> Result<(Value, Option<OwnedSemaphorePermit>), Problem> {
+    media_type(headers, &[JSON])?;
+    let take_slot = async || Arc::clone(slots).acquire_owned().await.ok();
+    let slot = match announced(headers) {
+        Some(length) if length > REQUEST_BYTES_MAX => return Err(too_large(REQUEST_BYTES_MAX)),
+        Some(length) if length <= BYTES_MAX => None,
+        Some(_) | None => take_slot().await,
+    };
+    let bytes = bytes(headers, body, REQUEST_BYTES_MAX).await?;
+    let slot = match slot {
+        Some(slot) => Some(slot),
+        None => match Reader::INPUT.value(&bytes) {
+            Err(Unreadable::TooMany(_)) => take_slot().await,
+            small => return Ok((small.map_err(unreadable)?, None)),
+        },
+    };
+    Ok((read(Reader::LARGE_INPUT, &bytes)?, slot))
 }
 
 /// Reads a short JSON object from a caller without a credential.
@@ -79,13 +108,15 @@ async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u8>, 
         }
         Ok(whole)
     };
-    match tokio::time::timeout(ARRIVES_WITHIN, reading).await {
+    let extra = announced.unwrap_or(0).saturating_sub(BYTES_MAX) / BYTES_PER_SECOND_MIN;
+    let within = ARRIVES_WITHIN + Duration::from_secs(extra as u64);
+    match tokio::time::timeout(within, reading).await {
         Ok(read) => read,
         Err(_) => Err(Problem::new(
             Code::InvalidJson,
             format!(
                 "the body did not arrive within {} seconds",
-                ARRIVES_WITHIN.as_secs()
+                within.as_secs()
             ),
         )),
     }
@@ -158,12 +189,16 @@ pub(super) fn object(value: Value) -> Result<Map<String, Value>, Problem> {
 }
 
 fn read(reader: Reader, bytes: &[u8]) -> Result<Value, Problem> {
-    reader.value(bytes).map_err(|refused| match refused {
+    reader.value(bytes).map_err(unreadable)
+}
+
+fn unreadable(refused: Unreadable) -> Problem {
+    match refused {
         Unreadable::NotJson { .. } => Problem::new(Code::InvalidJson, refused.to_string()),
         Unreadable::TooDeep(_) => Problem::new(Code::TooDeep, refused.to_string()),
         Unreadable::TooMany(_) => Problem::new(Code::BodyTooLarge, refused.to_string()),
         Unreadable::Faulty(faults) => faulty(&faults),
-    })
+    }
 }
 
 fn faulty(faults: &[Fault]) -> Problem {

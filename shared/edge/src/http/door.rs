@@ -73,6 +73,8 @@ pub struct Door {
     taken: Mutex<Taken>,
     /// Free space for bodies, in KiB.
     room: Arc<Semaphore>,
+    /// Free slots for large bodies.
+    large: Arc<Semaphore>,
 }
 
 #[derive(Default)]
@@ -82,6 +84,10 @@ struct Taken {
     /// The number of principals at which idle ones are removed.
     swept_at: usize,
 }
+
+/// The number of large bodies that are in memory at once. More wait unread. Each also takes the room of
+/// the largest ordinary body, so one principal with slow uploads cannot take all slots.
+const LARGE_BODIES_MAX: usize = 12;
 
 type Key = (WorkspaceId, PrincipalId);
 
@@ -173,6 +179,7 @@ pub struct Admitted {
     door: Arc<Door>,
     body: Option<OwnedSemaphorePermit>,
     body_kib: u32,
+    large: Option<OwnedSemaphorePermit>,
 }
 
 impl Door {
@@ -180,6 +187,7 @@ impl Door {
         Arc::new(Self {
             principals,
             room: Arc::new(Semaphore::new(limits.bodies_kib_max as usize)),
+            large: Arc::new(Semaphore::new(LARGE_BODIES_MAX)),
             limits,
             ambient,
             taken: Mutex::new(Taken::default()),
@@ -248,6 +256,7 @@ impl Door {
             door: Arc::clone(self),
             body: None,
             body_kib: 0,
+            large: None,
         })
     }
 
@@ -312,6 +321,18 @@ impl Admitted {
         Ok(body::object(value)?)
     }
 
+    /// Like [`Self::object`], for a request that may carry the inputs or the output of a step.
+    pub async fn large_object(
+        &mut self,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<Map<String, Value>, Refused> {
+        self.reserve(headers)?;
+        let (value, slot) = body::large_json(headers, body, &self.door.large).await?;
+        self.large = slot;
+        Ok(body::object(value)?)
+    }
+
     /// Reads any JSON of one of these media types, under the rules of [`Self::object`], and returns
     /// the type too.
     pub async fn json(
@@ -320,6 +341,11 @@ impl Admitted {
         body: Body,
         kinds: &[&'static str],
     ) -> Result<(&'static str, Value), Refused> {
+        self.reserve(headers)?;
+        Ok(body::json(headers, body, kinds).await?)
+    }
+
+    fn reserve(&mut self, headers: &HeaderMap) -> Result<(), Refused> {
         let kib = body::bytes_at_most(headers).div_ceil(1024);
         let kib = u32::try_from(kib).unwrap_or(u32::MAX);
         self.take_room(kib)?;
@@ -330,7 +356,7 @@ impl Admitted {
             )));
         };
         self.body = Some(room);
-        Ok(body::json(headers, body, kinds).await?)
+        Ok(())
     }
 
     /// Takes room from the principal's share, which keeps a slow sender from using up everybody's room.

@@ -221,7 +221,7 @@ impl Judging<'_> {
             catalogue,
         );
         let facts = match drawn {
-            Ok(facts) => facts,
+            Ok(facts) => facts::under_rules(facts, known.rules),
             Err(unresolved) => {
                 // The facts from the first verdict still describe the step.
                 let facts = proposed.planned.clone();

@@ -34,3 +34,11 @@ async fn a_hard_day_is_derived_as_it_was() {
     is_clean(summary);
     assert_eq!((summary.executions, summary.events), (7, 110));
 }
+
+/// Conditions, lists, compensation, signals, a correction, a budget, a hold and a schedule under rules 2.
+#[tokio::test]
+async fn a_log_of_rules_2_replays_without_differences() {
+    let summary = replayed(include_str!("released/77b665e.jsonl")).await;
+    is_clean(summary);
+    assert_eq!((summary.executions, summary.events), (13, 131));
+}

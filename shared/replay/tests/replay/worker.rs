@@ -19,7 +19,7 @@ impl Worker {
         self.0
             .entry(step.to_owned())
             .or_default()
-            .push(Outcome::Completed(output));
+            .push(Outcome::completed(output));
         self
     }
 
@@ -33,6 +33,7 @@ impl Worker {
                 retryable,
                 outcome: EffectOutcome::NotDone,
                 unsent: false,
+                native: None,
             }));
         self
     }

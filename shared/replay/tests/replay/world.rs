@@ -528,7 +528,7 @@ impl World {
             let skill = self.catalogue.skill(&workspace(), &step.uses)?;
             let outcome = match skill.entry_point {
                 EntryPoint::Builtin(Builtin::Echo) => {
-                    Some(Outcome::Completed(steps::inputs(run, step).ok()?))
+                    Some(Outcome::completed(steps::inputs(run, step).ok()?))
                 }
                 EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => None,
                 EntryPoint::Nats(_) => worker.ask(&step.id),

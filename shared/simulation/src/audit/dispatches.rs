@@ -2,7 +2,7 @@
 
 use contracts::{
     canonical::Digest,
-    facts::facts_digest,
+    facts::value_digest,
     ids::{ActionName, ExecutionId, SkillKey, SkillVersion, StepId},
     time::Timestamp,
 };
@@ -185,7 +185,7 @@ fn is_as_planned(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
     let same_skill = step.uses.key == *dispatch.skill
         && step.uses.version == *dispatch.version
         && step.action == *dispatch.action;
-    let inputs = facts_digest(dispatch.inputs);
+    let inputs = value_digest(dispatch.inputs);
     ensure(
         same_skill && inputs == attempt.inputs_digest,
         Rule::OtherThanPlanned,

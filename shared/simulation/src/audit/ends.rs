@@ -5,7 +5,7 @@ use contracts::{
         executor::{EffectOutcome, FailureCode, StepAccepted, StepCompleted, StepFailed},
         intake::{ReportedOutcome, StepReported},
     },
-    facts::facts_digest,
+    facts::value_digest,
     ids::{SignalName, StepId},
 };
 use serde_json::Value;
@@ -88,7 +88,7 @@ impl Execution {
         ensure(!ended, Rule::OneEnd, || {
             format!("attempt {number} of step `{id}` was completed at {state:?}")
         })?;
-        let digest = facts_digest(&event.output);
+        let digest = value_digest(&event.output);
         ensure(
             digest == event.output_digest,
             Rule::OtherThanPlanned,

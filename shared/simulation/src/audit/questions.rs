@@ -7,7 +7,7 @@ use contracts::{
         executor::{StepBlocked, StepProposed},
         verifier::StepJudged,
     },
-    facts::{StepVerdict, facts_digest},
+    facts::{StepVerdict, value_digest},
     ids::StepId,
     plan::{Mode, RiskTier, Verdict},
 };
@@ -23,7 +23,7 @@ use super::{
 impl Execution {
     pub(super) fn proposed(&mut self, version: u64, event: &StepProposed, books: &Books) -> Check {
         self.may_go_on(&event.step_id, event.catalogue, books)?;
-        let digest = facts_digest(&event.inputs);
+        let digest = value_digest(&event.inputs);
         ensure(
             digest == event.inputs_digest,
             Rule::OtherThanPlanned,

@@ -4,7 +4,7 @@
 use contracts::{
     canonical::Digest,
     events::executor::StepStarted,
-    facts::facts_digest,
+    facts::value_digest,
     ids::StepId,
     plan::{Mode, RiskTier, Verdict},
     record::Recorded,
@@ -184,7 +184,7 @@ impl Execution {
         let nothing = step.undoes.is_some().then_some(Given::Nothing);
         let planned = binding::resolve(&step.with, |id| self.given(id).or(nothing)).ok();
         let planned = step.corrected.clone().or(planned);
-        let planned = planned.map(|inputs| facts_digest(&inputs));
+        let planned = planned.map(|inputs| value_digest(&inputs));
         ensure(planned == Some(found), Rule::OtherThanPlanned, || {
             format!("step `{id}` goes on with inputs {found}, not {planned:?}")
         })

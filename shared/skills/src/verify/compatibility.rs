@@ -1,7 +1,8 @@
 //! Checks that the skill was made for this control plane.
 
-use contracts::manifest::{
-    CONTRACTS_SPEC_VERSION, CONTROL_PLANE_VERSION, SkillManifest, VersionRange,
+use contracts::{
+    canonical,
+    manifest::{CONTRACTS_SPEC_VERSION, CONTROL_PLANE_VERSION, SkillManifest, VersionRange},
 };
 use domain::schema::Spelling;
 use semver::Version;
@@ -17,6 +18,8 @@ pub struct Runtime<'a> {
     pub capabilities: &'a [(&'a str, &'a str)],
     /// The kinds of schemas that a manifest may have.
     pub schemas: Spelling,
+    /// The encoding of the signed bytes.
+    pub canonical: canonical::Version,
 }
 
 /// The capabilities of the reference contract.
@@ -35,6 +38,7 @@ impl Runtime<'static> {
             control_plane: Some(CONTROL_PLANE_VERSION),
             capabilities: CAPABILITIES,
             schemas: Spelling::Usual,
+            canonical: canonical::Version::Lossless,
         }
     }
 
@@ -42,6 +46,7 @@ impl Runtime<'static> {
     pub const fn of_rules(rules: u32) -> Self {
         Self {
             schemas: Spelling::of_rules(rules),
+            canonical: canonical::Version::of_rules(rules),
             ..Self::this_build()
         }
     }

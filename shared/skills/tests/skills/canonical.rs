@@ -115,17 +115,14 @@ fn keys_without_an_order_that_all_agree_on_are_refused_with_their_place() {
 }
 
 #[test]
-fn a_number_without_exact_form_is_refused_with_its_place() {
+fn an_integer_that_javascript_would_round_keeps_its_digits() {
     for text in [
         "9007199254740993",
         "18446744073709551615",
         "-9007199254740993",
     ] {
-        let value = json!({ "a/b": [0, serde_json::from_str::<Value>(text).unwrap()] });
-        match json_bytes(&value) {
-            Err(NoCanonicalForm::Number { path, .. }) => assert_eq!(path, "/a~1b/1"),
-            other => panic!("{text}: {other:?}"),
-        }
+        let value: Value = serde_json::from_str(text).unwrap();
+        assert_eq!(json_bytes(&value).unwrap(), text.as_bytes());
     }
 }
 

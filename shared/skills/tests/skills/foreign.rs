@@ -99,7 +99,7 @@ fn verified(case: &Case) -> VerificationReport {
             Some([]) => &[],
             None => here.capabilities,
         },
-        schemas: here.schemas,
+        ..here
     };
     let manifest: SkillManifest = serde_json::from_value(case.manifest.clone()).unwrap();
     let request = Request {

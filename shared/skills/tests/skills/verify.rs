@@ -267,14 +267,20 @@ fn what_has_no_canonical_form_is_not_verified() {
     ] {
         check_manifest("/metadata", metadata, MANIFEST);
     }
-    check_manifest(
-        "/metadata/actions/refund/input",
-        json!({ "maximum": 9_007_199_254_740_993_u64 }),
-        MANIFEST,
+}
+
+#[test]
+fn a_schema_may_have_64_bit_bounds_since_rules_3() {
+    let mut manifest = in_order().manifest;
+    manifest["metadata"]["actions"]["refund"]["input"] = json!({ "maximum": i64::MAX });
+    let manifest = serde_json::from_value(manifest).unwrap();
+    assert_eq!(skills::verify::of_manifest(&manifest).len(), 0);
+    let before = skills::verify::Runtime::of_rules(2).canonical;
+    let rejected = skills::canonical::canonical_bytes_in(before, &manifest).unwrap_err();
+    assert_eq!(
+        rejected.to_string(),
+        "`/metadata/actions/refund/input/maximum`: 9223372036854775807 cannot be represented exactly; write it as a string"
     );
-    let mut case = in_order();
-    case.manifest["metadata"]["actions"]["refund"]["input"] = json!({ "maximum": u64::MAX });
-    assert!(!case.verified().signature_verified);
 }
 
 #[test]

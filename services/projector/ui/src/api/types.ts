@@ -93,6 +93,7 @@ export interface StepSummary {
   skippedBecause?: string | null;
   votes?: { by: string; approves: boolean; at: string }[] | null;
   mayResolve?: boolean | null;
+  outputDeviations?: number | null;
   resolved?: { resolution: Resolution; by: string; at: string; reason: string } | null;
 }
 

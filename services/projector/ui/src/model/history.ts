@@ -93,6 +93,10 @@ export interface StepState {
   /** The inputs are those that the worker gets, and not the plan's, which may refer to outputs. */
   areInputsKnown?: boolean;
   output?: Json | undefined;
+  /** The tool's result in its own protocol, from the last reply. */
+  native?: Json | undefined;
+  /** Where the output deviates from the action's schema. */
+  deviations?: Deviation[];
   verdict?: Verdict | undefined;
   tier?: RiskTier | undefined;
   reasons: string[];
@@ -407,6 +411,8 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
       step.status = 'completed';
       step.isDoubtful = false;
       if (data.output !== undefined) step.output = data.output;
+      step.native = data.native;
+      step.deviations = deviationsOf(data.deviations);
       return;
     case 'execution.step.corrected':
       endSpan(step, at);
@@ -421,6 +427,8 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
     case 'execution.step.reopened':
       reset(step);
       step.skippedBecause = undefined;
+      step.native = undefined;
+      step.deviations = [];
       return;
     case 'execution.step.resolved': {
       const resolution = data.resolution as Resolution;
@@ -429,6 +437,7 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
       if (resolution === 'done') {
         step.status = 'completed';
         step.error = undefined;
+        step.native = undefined;
         if (data.output !== undefined) step.output = data.output;
       }
       return;
@@ -438,6 +447,7 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
       if (last && last.to === undefined) last.isFailed = true;
       endSpan(step, at);
       step.error = { code: String(data.errorCode), message: text(data.errorMessage) };
+      step.native = data.native;
       step.isDoubtful = data.outcome === 'unknown';
       step.nextAttemptAt = time(data.nextAttemptAt);
       step.status = step.nextAttemptAt === undefined ? 'failed' : 'retry_wait';
@@ -612,4 +622,16 @@ export function mentions(moment: Moment, words: string): boolean {
   return `${moment.event} ${moment.actorId ?? ''} ${moment.stepId ?? ''} ${printJson(moment.data)}`
     .toLowerCase()
     .includes(words.toLowerCase());
+}
+
+export interface Deviation {
+  path: string;
+  message: string;
+}
+
+function deviationsOf(value: Json | undefined): Deviation[] {
+  return (Array.isArray(value) ? value : []).map((item) => {
+    const { path, message } = item as Members;
+    return { path: text(path) ?? '', message: text(message) ?? '' };
+  });
 }

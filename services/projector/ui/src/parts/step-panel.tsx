@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { get, may } from '../api/client';
-import type { Json } from '../api/json';
+import { type Json, withoutLiterals } from '../api/json';
 import type { ApprovalSummary, ExecutionRecord, Page, PolicyExplanation } from '../api/types';
 import type { Block, Ballot as Cast, StepState } from '../model/history';
 import { duration } from '../model/time';
@@ -65,7 +65,9 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
               step={step.id}
               block={step.block}
               shift={shift}
-              inputs={step.inputs}
+              inputs={
+                step.areInputsKnown || step.inputs === undefined ? step.inputs : withoutLiterals(step.inputs)
+              }
               again={again}
             />
           )}
@@ -131,8 +133,26 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
       {(step.status === 'completed' || step.status === 'compensated') && (
         <>
           <h3>Output</h3>
+          {Boolean(step.deviations?.length || summary?.outputDeviations) && (
+            <div class="note">
+              <b>The output does not match its schema.</b>
+              <ul>
+                {step.deviations?.map(({ path, message }) => (
+                  <li key={path + message}>
+                    <Said text={`${path || '/'}: ${message}`} />
+                  </li>
+                ))}
+              </ul>
+            </div>
+          )}
           {step.output === undefined ? <Hidden /> : <Value value={step.output} />}
         </>
+      )}
+      {step.native !== undefined && (
+        <details>
+          <summary>Native result</summary>
+          <Value value={step.native} form="data" />
+        </details>
       )}
       {step.ballots.length > 0 && (
         <>

@@ -104,6 +104,30 @@ pub(super) fn faults(json: &[u8], digits: Digits) -> Vec<Fault> {
     faults
 }
 
+/// Rewrites valid JSON so that each number that would lose digits is a string. Returns `None` if
+/// there is no such number.
+pub(super) fn quote_inexact(json: &[u8]) -> Option<Vec<u8>> {
+    let mut walk = Walk::new(json);
+    let (mut rewritten, mut copied) = (Vec::new(), 0);
+    while let Some(byte) = walk.ahead() {
+        match byte {
+            b'"' => {
+                walk.quoted();
+            }
+            b'-' | b'0'..=b'9' => {
+                let before = json.get(copied..walk.at)?;
+                let number = walk.number();
+                if !is_kept(number, Digits::Kept) {
+                    rewritten.extend([before, b"\"", number.as_bytes(), b"\""].concat());
+                    copied = walk.at;
+                }
+            }
+            _ => walk.at += 1,
+        }
+    }
+    (copied > 0).then(|| [&rewritten, json.get(copied..).unwrap_or_default()].concat())
+}
+
 /// The line of the value at a JSON pointer. If there is no such value, the line of the nearest
 /// value around its place.
 pub fn line(json: &str, pointer: &str) -> usize {
@@ -175,6 +199,10 @@ impl<'a> Walk<'a> {
         str::from_utf8(taken).unwrap_or_default()
     }
 
+    fn number(&mut self) -> &'a str {
+        self.take(|byte| matches!(byte, b'-' | b'+' | b'.' | b'e' | b'E' | b'0'..=b'9'))
+    }
+
     /// Takes a string, with its quotes.
     fn quoted(&mut self) -> &'a [u8] {
         let start = self.at;
@@ -201,8 +229,7 @@ impl<'a> Walk<'a> {
     fn value(&mut self, told: &mut impl FnMut(Found<'_>)) {
         match self.ahead() {
             Some(b'-' | b'0'..=b'9') => {
-                let number = self
-                    .take(|byte| matches!(byte, b'-' | b'+' | b'.' | b'e' | b'E' | b'0'..=b'9'));
+                let number = self.number();
                 self.tell(What::Number(number), told);
             }
             Some(open @ (b'{' | b'[')) => {
@@ -288,9 +315,8 @@ fn quoted(number: &str) -> String {
     }
 }
 
-/// True if a number survives parsing unchanged. Integers do. Those that are too large for other
-/// readers are refused later, where a canonical form is made.
-fn is_kept(text: &str, digits: Digits) -> bool {
+/// True if a number survives parsing unchanged. All 64-bit integers do.
+pub(super) fn is_kept(text: &str, digits: Digits) -> bool {
     if text.parse::<i64>().is_ok() || text.parse::<u64>().is_ok() {
         return true;
     }
@@ -307,7 +333,7 @@ fn is_kept(text: &str, digits: Digits) -> bool {
     let is_spelt = || is_written(&format!("{read:.*e}", count.saturating_sub(1)));
     match digits {
         Digits::Nearest => true,
-        Digits::Kept => is_shortest() || (count <= DIGITS_MAX && is_spelt()),
+        Digits::Kept | Digits::Quoted => is_shortest() || (count <= DIGITS_MAX && is_spelt()),
     }
 }
 

@@ -163,6 +163,9 @@ message! {
         resolved: Resolved,
         /// Set if a person gave it other inputs than the plan.
         corrected: Corrected,
+        /// Set if the step completed with an output that deviates from the action's output schema:
+        /// the number of deviations. `includePayloads` lists them.
+        output_deviations: u32,
     }
 
     /// Who gave a step other inputs, and why.

@@ -1,10 +1,10 @@
 //! Calls of skills: the executor asks, a worker answers.
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::parts::{
-    self, Header, JSON, Parts, REPLY_TO, always, headers, messages_of, of, security, tagged,
-    traceparent, tracestate,
+    self, Header, JSON, Parts, REPLY_TO, always, headers, messages_of, of, security, sometimes,
+    tagged, traceparent, tracestate,
 };
 use crate::{
     canonical::Digest,
@@ -125,12 +125,27 @@ pub(super) fn add(parts: &mut Parts) {
 }
 
 impl Answer {
-    /// The schema of an object with this member and no other.
+    /// The schema of an object with this member and its optional fields.
     fn payload(&self) -> Value {
+        let mut properties = Map::from_iter([(self.member.to_owned(), (self.schema)())]);
+        if matches!(self.member, "output" | "error") {
+            let native = json!({
+                "description": "The tool's result in its own protocol. It is stored and never interpreted.",
+            });
+            properties.insert("native".to_owned(), native);
+        }
+        if self.member == "output" {
+            let keep = json!({
+                "description": "Complete the step even if the output deviates from the action's schema.",
+                "type": "boolean",
+                "default": false,
+            });
+            properties.insert("keepInvalidOutput".to_owned(), keep);
+        }
         json!({
             "description": self.what,
             "type": "object",
-            "properties": { self.member: (self.schema)() },
+            "properties": properties,
             "required": [self.member],
             "additionalProperties": false,
         })
@@ -182,6 +197,12 @@ fn call_headers() -> Vec<Header> {
             "Cp-Token",
             of::<Digest>(),
             "The completion token: whoever holds it may report this step, and nothing else.",
+        ),
+        sometimes(
+            "Cp-Accepts",
+            json!({ "type": "string" }),
+            "The extensions that the executor supports, separated by commas: `native` for the optional \
+             fields of a reply, `chunks` for replies over 1 MiB.",
         ),
         traceparent(),
         tracestate(),

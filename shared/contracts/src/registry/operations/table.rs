@@ -357,7 +357,9 @@ operations! {
             output_pii: &[
                 "execution/comments/*/text",
                 "execution/text",
+                "values/*/deviations",
                 "values/*/inputs",
+                "values/*/native",
                 "values/*/output",
             ],
             errors: &[

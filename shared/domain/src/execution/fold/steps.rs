@@ -339,6 +339,7 @@ pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
             let output = Arc::new(event.output.clone().unwrap_or_default());
             step.state = StepState::Completed {
                 weight: weight(&output),
+                deviations: 0,
                 output,
             };
             step.doubts.clear();
@@ -431,7 +432,8 @@ pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
             let at = reported.map_or(event.completed_at, |report| report.reported_at);
             step.state = StepState::Completed {
                 output: Arc::new(event.output.clone()),
-                weight: weight(&event.output),
+                weight: weight(&event.output) + event.native.as_ref().map_or(0, weight),
+                deviations: event.deviations.len(),
             };
             step.doubts.clear();
             step.failure = None;

@@ -9,7 +9,7 @@ use contracts::{
         RULES,
         intake::{StepCorrected, StepReopened},
     },
-    facts::{Actor, facts_digest},
+    facts::{Actor, value_digest},
     ids::{RunId, StepId},
     manifest::Effect,
     plan::{Finding, PlanStep},
@@ -23,15 +23,19 @@ use super::{
     votes::{Ballot, votable},
 };
 use crate::{
-    binding::{self, Binding, resolving::INPUTS_BYTES_MAX},
+    binding::{self, Binding, Bound},
     catalogue::Catalogue,
     compile,
     execution::{
         state::{Known, Run, Stage},
         step::StepState,
+        steps,
     },
     schema::{findings::INVALID_VALUE, join},
 };
+
+/// The maximum number of findings about one correction. Large inputs may have many more.
+const FINDINGS_MAX: usize = 200;
 
 /// Gives a step that waits for votes other inputs. Policy judges them, and people vote on them anew.
 pub fn correct(
@@ -206,15 +210,19 @@ fn fits(
         message,
     };
     let refused = |findings| Err(Rejection::InputsInvalid(findings));
-    if binding::size(inputs) > INPUTS_BYTES_MAX {
-        let message = format!("more than {INPUTS_BYTES_MAX} bytes");
+    let limit = known.rules.sizes().bound;
+    if binding::size(inputs) > limit {
+        let message = format!("more than {limit} bytes");
         return refused(vec![finding("", message)]);
     }
     let (mut secrets, mut findings) = (Vec::new(), Vec::new());
+    let present = known.run().and_then(|run| steps::inputs(run, step).ok());
     for bound in binding::find(inputs) {
         if let Ok(Binding::Secret(_)) = bound.binding {
             secrets.push(bound.path);
-        } else {
+        } else if !(known.rules.dollar_fields_are_data()
+            && is_data(&bound, inputs, present.as_ref()))
+        {
             let message = "write the value itself: nothing is taken from elsewhere";
             findings.push(finding(&bound.path, message.to_owned()));
         }
@@ -239,12 +247,27 @@ fn fits(
     if findings.is_empty() {
         Ok(())
     } else {
+        findings.truncate(FINDINGS_MAX);
         refused(findings)
     }
 }
 
+/// Returns whether an object with a field that begins with `$` is plain data. Corrections are never
+/// resolved, so a valid binding is a mistake unless the step's `present` inputs have the same fields there.
+fn is_data(bound: &Bound, inputs: &Value, present: Option<&Value>) -> bool {
+    let Some(object) = inputs.pointer(&bound.path) else {
+        return false;
+    };
+    let was_there = || {
+        let before = present?.pointer(&bound.path)?.as_object()?;
+        let mut names = object.as_object()?.keys();
+        Some(names.all(|name| before.contains_key(name)))
+    };
+    !binding::holds_secret(object) && (bound.binding.is_err() || was_there() == Some(true))
+}
+
 fn is_same(one: &Value, other: &Value) -> bool {
-    facts_digest(one) == facts_digest(other)
+    value_digest(one) == value_digest(other)
 }
 
 fn corrected(

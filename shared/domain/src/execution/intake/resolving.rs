@@ -167,8 +167,8 @@ fn misfits(known: &Known, step: &PlanStep, output: &Value, catalogue: &Catalogue
         code: INVALID_VALUE.to_owned(),
         message,
     };
-    if binding::weight(output) > binding::resolving::WEIGHT_MAX {
-        let most = binding::resolving::WEIGHT_MAX;
+    let most = known.rules.sizes().step_memory;
+    if binding::weight(output) > most {
         return vec![finding(format!(
             "it takes more than {most} bytes of memory"
         ))];

@@ -15,6 +15,7 @@ use crate::{
     condition,
     execution::{
         context::{Context, Reason},
+        rules::Rules,
         state::{Known, Run},
     },
 };
@@ -27,7 +28,7 @@ pub(in crate::execution) fn missed<'a>(run: &Run, step: &'a PlanStep) -> Option<
 
 /// Returns why a ready step is skipped, if it is. A condition that cannot be decided stops the run:
 /// it is neither true nor false.
-pub(super) fn needless(run: &Run, step: &PlanStep) -> Result<Option<String>, Reason> {
+pub(super) fn needless(rules: Rules, run: &Run, step: &PlanStep) -> Result<Option<String>, Reason> {
     if let Some(missed) = missed(run, step) {
         let reason = format!("step `{missed}`, which it needs, was skipped");
         return Ok(Some(reason));
@@ -35,7 +36,7 @@ pub(super) fn needless(run: &Run, step: &PlanStep) -> Result<Option<String>, Rea
     let Some(when) = &step.when else {
         return Ok(None);
     };
-    match condition::holds(when, |id| run.given(id)) {
+    match condition::holds_by(rules, when, |id| run.given(id)) {
         Ok(true) => Ok(None),
         Ok(false) => Ok(Some(format!("its condition is false: {}", when.cel))),
         Err(why) => {

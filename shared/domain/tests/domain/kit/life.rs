@@ -465,10 +465,11 @@ fn outcome_of(end: End) -> Outcome {
             retryable,
             outcome: contracts::events::executor::EffectOutcome::NotDone,
             unsent: false,
+            native: None,
         })
     };
     match end {
-        End::Success => Outcome::Completed(json!({ "value": 1 })),
+        End::Success => Outcome::completed(json!({ "value": 1 })),
         End::Passing => failure(true),
         End::Final => failure(false),
     }

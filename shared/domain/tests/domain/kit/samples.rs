@@ -513,6 +513,8 @@ pub fn sample(name: EventName, world: &World) -> Event {
             attempt: attempts,
             output: json!({}),
             output_digest: inputs_digest,
+            native: None,
+            deviations: Vec::new(),
             rules,
         }
         .into(),
@@ -528,6 +530,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             outcome: executor::EffectOutcome::NotDone,
             next_attempt_at: None,
             unsent: false,
+            native: None,
             rules,
         }
         .into(),

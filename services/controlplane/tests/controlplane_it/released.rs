@@ -1,0 +1,37 @@
+//! Data directories that released versions wrote.
+
+use std::process::Command;
+
+use crate::world::{World, directory};
+
+const RELEASED: &str = "../../shared/replay/tests/replay/released";
+
+async fn opens_and_replays(release: &str, executions: u64, key: &str) {
+    let directory = directory();
+    let unpacked = Command::new("tar")
+        .args(["-xf", &format!("{RELEASED}/{release}.data.tar.xz"), "-C"])
+        .arg(directory.path())
+        .status();
+    assert!(unpacked.unwrap().success());
+    let world = World::up_in(directory).await;
+    // Its schedule may have submitted more since.
+    let listed = world.ask(&["execution", "list"])["total"].as_u64().unwrap();
+    assert!(listed >= executions, "{listed}");
+    let report = world.ask(&["replay", "--all"]);
+    assert_eq!(report["summary"]["differences"], 0, "{report:#}");
+    assert_eq!(report["summary"]["notRederived"], 0, "{report:#}");
+    let evidence = format!("{RELEASED}/{release}.evidence.json");
+    world.ask(&["evidence", "verify", &evidence, "--key", key]);
+}
+
+#[tokio::test]
+async fn data_of_rules_1_opens_and_replays() {
+    let key = "control-plane+2a590b13+AZzVkIBBVZMmmGpkz7bd/pY1LCaf6bNCxol4DMx60pmb";
+    opens_and_replays("a22c233", 11, key).await;
+}
+
+#[tokio::test]
+async fn data_of_rules_2_opens_and_replays() {
+    let key = "control-plane+9c679961+AeGSSKCM0cCLP81Xzlh1ttmrOdNO5vN62dHhfEL/1Aqs";
+    opens_and_replays("77b665e", 13, key).await;
+}

@@ -1,0 +1,230 @@
+//! Values pass unchanged from the command line through all services to a worker and back.
+
+use std::fs;
+
+use contracts::size::{INPUT_BYTES_MAX, RESULT_BYTES_MAX};
+use serde_json::{Value, json};
+use testkit::guest::Guest;
+use worker::{Call, Failure, Limits, Reply, Response, Worker};
+
+use crate::{asking::wait_until, world::World};
+
+/// A control plane with the skills `kit`, which the Rust kit serves, and `plain`, whose worker supports no
+/// extension of the protocol.
+struct Setup {
+    world: World,
+    _plain: Guest,
+}
+
+impl Setup {
+    async fn new() -> Self {
+        let world = World::up().await;
+        let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
+        let url = context["natsUrl"].as_str().unwrap();
+        let password = world.file("secrets/worker.password");
+        let password = password.trim_end();
+        let kit = Worker::connect(url, "worker", password, Limits::default());
+        let kit = kit.await.unwrap();
+        tokio::spawn(async move {
+            let handler = async |call| respond(call);
+            (kit.serve_responses("demo", "kit", handler, std::future::pending())).await
+        });
+        let plain = Guest::connect(url, "worker", password, "_INBOX_worker").await;
+        let reply = |_: &_, _: &_| br#"{"output":{"id":"seven"}}"#.to_vec();
+        plain.answer("cp.skill.demo.plain", reply).await;
+        let setup = Self {
+            world,
+            _plain: plain,
+        };
+        setup.install("kit");
+        setup.install("plain");
+        setup
+    }
+
+    fn install(&self, name: &str) {
+        let id = json!({ "type": "integer", "maximum": i64::MAX });
+        let schema = json!({ "type": "object", "properties": { "id": id } });
+        let action = json!({ "input": schema, "output": schema, "effect": "read", "risk": "low" });
+        let pay = json!({
+            "input": schema, "output": schema, "effect": "money", "risk": "high",
+            "amount": { "minor": "/$sum/minor", "currency": "/$sum/currency" },
+            "visible": { "account": "/id" },
+        });
+        let manifest = json!({
+            "schemaVersion": "1.0.0",
+            "skill": { "key": name, "version": "1.0.0", "entryPoint": format!("nats:{name}") },
+            "publisher": { "id": "development", "provenance": "development" },
+            "artifact": { "digest": "sha256:ab" },
+            "compatibility": {
+                "contractsSpec": { "minVersion": "1.0.0" },
+                "controlPlaneFeature": { "minVersion": "1.0.0" },
+            },
+            "metadata": { "actions": {
+                "echo": action, "deviate": action, "fail": action, "flood": action, "pay": pay,
+            } },
+        });
+        let file = self.write("manifest.json", &manifest);
+        let signed = self
+            .world
+            .type_in(&["skill", "sign", &file, "--out", &file]);
+        assert_eq!(signed.code, 0, "{}", signed.err);
+        self.world.ask(&["skill", "install", &file]);
+    }
+
+    fn path(&self, name: &str) -> String {
+        let path = self.world.directory.path().join(name);
+        path.to_str().unwrap().to_owned()
+    }
+
+    fn write(&self, name: &str, value: &Value) -> String {
+        fs::write(self.path(name), value.to_string()).unwrap();
+        self.path(name)
+    }
+
+    fn draft(&self, uses: &str, inputs: &Value) -> String {
+        let step = json!({ "id": "a", "uses": uses, "with": { "$literal": inputs } });
+        self.write("draft.json", &json!({ "steps": [step] }))
+    }
+
+    /// Submits one step and waits for an event of its execution.
+    async fn run(&self, uses: &str, inputs: &Value, options: &[&str], until: &str) -> String {
+        let draft = self.draft(uses, inputs);
+        let id = self
+            .world
+            .submit(&[&["call", "--draft", &draft], options].concat());
+        wait_until(&self.world, &id, until).await;
+        id
+    }
+
+    /// The summary and the values of the only step.
+    fn step(&self, id: &str) -> (Value, Value) {
+        let got = self
+            .world
+            .type_in(&["--json", "execution", "get", id, "--payloads"]);
+        let mut got: Value = serde_json::from_str(&got.out).unwrap();
+        (got["execution"]["steps"][0].take(), got["values"][0].take())
+    }
+
+    fn replays(&self) {
+        let report = self.world.ask(&["replay", "--all"]);
+        assert_eq!(report["summary"]["differences"], 0, "{report:#}");
+    }
+}
+
+fn respond(call: Call) -> Response {
+    match call.action.as_str() {
+        "deviate" => Response::succeeded(json!({ "id": u64::MAX })),
+        "fail" => Response::from(Reply::Error(Failure::permanent(
+            "TOOL_ERROR",
+            "no such file",
+        )))
+        .with_native(json!({ "isError": true })),
+        "flood" => Response::succeeded(json!({ "text": "x".repeat(RESULT_BYTES_MAX) })),
+        _ => Response::succeeded(call.inputs.clone()).with_native(json!([call.inputs])),
+    }
+}
+
+const COMPLETED: &str = "execution.completed";
+const FAILED: &str = "execution.failed";
+const BLOCKED: &str = "execution.step.blocked";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn arguments_and_results_pass_unchanged() {
+    let setup = Setup::new().await;
+    let world = &setup.world;
+    let mut inputs = json!({
+        "id": i64::MAX,
+        "$sum": { "minor": 900_000, "currency": "EUR" },
+        "filter": { "$gte": u64::MAX, "$ref": "#/a" },
+        "syntax": [{ "$literal": 1e300 }, { "$from": "/steps/x/output" }, { "$text": "{{" }],
+    });
+
+    // Policy reads the amount and the visible input, and an approver can vote on these inputs.
+    let id = setup.run("kit/pay", &inputs, &[], BLOCKED).await;
+    let trace = world.ask(&["trace", "get", &id, "--payloads"]);
+    let mut entries = trace["entries"].as_array().unwrap().iter();
+    let verified = entries.find(|it| it["event"] == "plan.verified").unwrap();
+    let facts = &verified["payload"]["facts"]["steps"]["a"];
+    assert_eq!(facts["amount"]["minor"], 900_000, "{facts:#}");
+    assert_eq!(facts["inputs"]["account"], i64::MAX, "{facts:#}");
+    world.ask(&["execution", "approve", &id, "--yes"]);
+    wait_until(world, &id, COMPLETED).await;
+    let (_, values) = setup.step(&id);
+    assert_eq!(values["output"], inputs);
+    assert_eq!(values["native"], json!([inputs]));
+
+    let id = setup.run("kit/pay", &inputs, &[], BLOCKED).await;
+    inputs["id"] = json!(i64::MAX - 1);
+    inputs["$sum"]["minor"] = json!(800_000);
+    let corrected = setup.write("inputs.json", &inputs);
+    world.ask(&[
+        "execution",
+        "correct",
+        &id,
+        "a",
+        "--inputs",
+        &corrected,
+        "--reason",
+        "less",
+    ]);
+    assert_eq!(setup.step(&id).1["inputs"], inputs);
+
+    // The bound is one below this number, and equal to it as a double.
+    let above = json!({ "id": i64::MAX.unsigned_abs() + 1 });
+    setup.run("kit/echo", &above, &[], "plan.rejected").await;
+
+    let id = setup.run("kit/deviate", &json!({}), &[], COMPLETED).await;
+    let (summary, values) = setup.step(&id);
+    assert_eq!(values["output"]["id"], u64::MAX);
+    assert_eq!(summary["outputDeviations"], 1);
+    assert_eq!(values["deviations"][0]["path"], "/id");
+    let shown = world.type_in(&["execution", "get", &id]).out;
+    assert!(shown.contains("1 deviation from its schema"), "{shown}");
+
+    let id = setup.run("plain/echo", &json!({}), &[], FAILED).await;
+    assert_eq!(setup.step(&id).0["errorCode"], "OUTPUT_INVALID");
+
+    let id = setup.run("kit/fail", &json!({}), &[], FAILED).await;
+    assert_eq!(setup.step(&id).1["native"], json!({ "isError": true }));
+    let masked = world.ask(&["trace", "get", &id]).to_string();
+    assert!(!masked.contains("isError"), "{masked}");
+    setup.replays();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn large_values_pass_in_chunks() {
+    let setup = Setup::new().await;
+    let world = &setup.world;
+    let rows: Vec<u32> = (0..30_000).collect();
+    let text = format!("{rows:?}").repeat(8);
+    assert!(text.len() > 3 * 512 * 1024);
+    let inputs = json!({ "rows": rows, "text": text });
+
+    let id = setup
+        .run("kit/echo", &inputs, &["--mode", "assist"], BLOCKED)
+        .await;
+    world.ask(&["execution", "approve", &id, "--yes"]);
+    wait_until(world, &id, COMPLETED).await;
+    let (_, values) = setup.step(&id);
+    assert!(values["output"] == inputs && values["native"][0] == inputs);
+    let evidence = setup.path("evidence.json");
+    world.ask(&["evidence", "get", &id, "--output", &evidence]);
+    let evidence_json: Value = serde_json::from_slice(&fs::read(&evidence).unwrap()).unwrap();
+    let key = evidence_json["verifier"].as_str().unwrap();
+    world.ask(&["evidence", "verify", &evidence, "--key", key]);
+
+    let id = setup.run("plain/echo", &inputs, &[], FAILED).await;
+    let (summary, _) = setup.step(&id);
+    assert_eq!(summary["errorCode"], "INPUT_TOO_LARGE");
+    assert_eq!(summary["mayHaveBeenDone"], Value::Null);
+
+    let id = setup.run("kit/flood", &json!({}), &[], FAILED).await;
+    assert_eq!(setup.step(&id).0["errorCode"], "RESULT_TOO_LARGE");
+
+    for bytes in [INPUT_BYTES_MAX, 2 * INPUT_BYTES_MAX] {
+        let draft = setup.draft("kit/echo", &json!({ "text": "x".repeat(bytes) }));
+        let rejected = world.type_in(&["intent", "submit", "call", "--draft", &draft]);
+        assert!(rejected.err.contains("BODY_TOO_LARGE"), "{}", rejected.err);
+    }
+    setup.replays();
+}

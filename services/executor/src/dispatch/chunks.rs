@@ -1,0 +1,202 @@
+//! One request to a worker and its reply, in chunks if they are too large for a message.
+//! `shared/skills/README.md` defines the protocol.
+//!
+//! A large call is announced on a subject that only workers with this extension subscribe to, and nothing
+//! can happen before its last chunk is sent.
+
+use std::time::Duration;
+
+use axum::body::Bytes;
+use contracts::{events::executor::EffectOutcome, size::RESULT_BYTES_MAX};
+use domain::execution::ending::{CALL_LOST, Failure};
+use journal::{
+    Journal,
+    presence::{Subscribed, subscribed},
+    request::{MESSAGE_BYTES_MAX, Reply, Request, RequestError},
+};
+use tokio::{sync::Semaphore, time::Instant};
+
+use super::reply::invalid;
+
+const LENGTH: &str = "Cp-Length";
+const OFFSET: &str = "Cp-Offset";
+const UPLOAD: &str = "Cp-Upload";
+const DOWNLOAD: &str = "Cp-Download";
+
+/// The largest call that is sent as one message. The rest of the message is for headers.
+const INLINE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
+const CHUNK_BYTES: usize = 512 * 1024;
+
+/// The time limit for one chunk. A worker needs no work to accept or return it.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Limits the large replies that this process receives at once, and with them its memory.
+static DOWNLOADS: Semaphore = Semaphore::const_new(16);
+
+pub(super) enum ExchangeError {
+    /// A request failed, with the same meaning as for a call in one message.
+    Request(RequestError),
+    /// The worker did not receive the whole call, so this request had no effect.
+    NotDelivered(Failure),
+    /// The worker replied, but the reply cannot be read.
+    Reply(Failure),
+}
+
+/// Sends a call and returns the body of its reply.
+pub(super) async fn exchange(journal: &dyn Journal, call: Request) -> Result<Bytes, ExchangeError> {
+    let transfer = Transfer {
+        journal,
+        subject: call.subject.clone(),
+    };
+    let reply = if call.payload.len() > INLINE_BYTES_MAX {
+        transfer.upload(call).await?
+    } else {
+        journal
+            .request(call)
+            .await
+            .map_err(ExchangeError::Request)?
+    };
+    match reply.header(DOWNLOAD) {
+        Some(id) => (transfer.download(id, &reply).await).map_err(ExchangeError::Reply),
+        None => Ok(reply.payload),
+    }
+}
+
+struct Transfer<'a> {
+    journal: &'a dyn Journal,
+    /// The subject of the skill.
+    subject: String,
+}
+
+impl Transfer<'_> {
+    async fn upload(&self, call: Request) -> Result<Reply, ExchangeError> {
+        let until = Instant::now() + call.timeout;
+        let mut reply = self.offer(&call).await?;
+        let length = call.payload.len();
+        for offset in (0..length).step_by(CHUNK_BYTES) {
+            // A worker that knows the idempotency key replies without the body.
+            let Some(id) = reply.header(UPLOAD) else {
+                break;
+            };
+            let end = length.min(offset + CHUNK_BYTES);
+            let left = until.saturating_duration_since(Instant::now());
+            let mut chunk = self
+                .chunk(id, offset)
+                .map_err(ExchangeError::NotDelivered)?;
+            chunk.payload = call.payload.slice(offset..end);
+            if left.is_zero() {
+                return Err(ExchangeError::NotDelivered(Failure::timed_out()));
+            }
+            let is_last = end == length;
+            if is_last {
+                (chunk.timeout, chunk.apart) = (left, call.apart);
+            }
+            reply = match self.journal.request(chunk).await {
+                Ok(reply) => reply,
+                Err(error @ RequestError::NoResponders { .. }) => return Err(interrupted(&error)),
+                Err(error) if is_last => return Err(ExchangeError::Request(error)),
+                Err(error) => return Err(interrupted(&error)),
+            };
+        }
+        Ok(reply)
+    }
+
+    /// Announces a large call.
+    async fn offer(&self, call: &Request) -> Result<Reply, ExchangeError> {
+        let length = call.payload.len();
+        let mut offer = Request {
+            subject: format!("{}.chunks", self.subject),
+            payload: Bytes::new(),
+            ..call.clone()
+        };
+        offer.headers.push((LENGTH.to_owned(), length.to_string()));
+        let mut sent = self.journal.request(offer.clone()).await;
+        if matches!(sent, Err(RequestError::NoResponders { .. }))
+            && subscribed(self.journal, &self.subject).await == Some(Subscribed::Yes)
+        {
+            // The worker may have started between the two requests.
+            sent = self.journal.request(offer).await;
+            if matches!(sent, Err(RequestError::NoResponders { .. })) {
+                let message = format!(
+                    "the call has {length} bytes, and the worker for `{}` accepts at most {INLINE_BYTES_MAX}: \
+                     upgrade its kit, and regenerate the broker's configuration with `controlplane broker-config`",
+                    self.subject
+                );
+                let failure =
+                    Failure::permanent("INPUT_TOO_LARGE", &message, EffectOutcome::NotDone);
+                return Err(ExchangeError::NotDelivered(failure));
+            }
+        }
+        sent.map_err(|error| match error {
+            RequestError::NoResponders { .. } | RequestError::NotConnected { .. } => {
+                ExchangeError::Request(error)
+            }
+            RequestError::Ended { .. }
+            | RequestError::Timeout { .. }
+            | RequestError::Unavailable(_) => interrupted(&error),
+        })
+    }
+
+    async fn download(&self, id: &str, announcement: &Reply) -> Result<Bytes, Failure> {
+        let length = announcement.header(LENGTH).and_then(|it| it.parse().ok());
+        let length: usize =
+            length.ok_or_else(|| invalid("a reply in chunks needs a number in `Cp-Length`"))?;
+        if length > RESULT_BYTES_MAX {
+            // A request for the end lets the worker release the reply.
+            let _ = self.journal.request(self.chunk(id, length)?).await;
+            return Err(Failure::result_too_large(length));
+        }
+        let _permit = DOWNLOADS.acquire().await;
+        let mut body = Vec::with_capacity(length);
+        while body.len() < length {
+            let request = self.chunk(id, body.len())?;
+            let chunk = match self.journal.request(request.clone()).await {
+                // The reply to another call may have ended the shared connection.
+                Err(RequestError::Ended { .. }) => {
+                    let apart = true;
+                    self.journal.request(Request { apart, ..request }).await
+                }
+                chunk => chunk,
+            };
+            let chunk = chunk.map_err(|error| lost("reply", &error))?.payload;
+            if chunk.is_empty() || chunk.len() > length - body.len() {
+                return Err(invalid(
+                    "the chunks of the reply do not add up to `Cp-Length`",
+                ));
+            }
+            body.extend_from_slice(&chunk);
+        }
+        Ok(body.into())
+    }
+
+    /// The request for one chunk. The worker chooses `id`, so it must not lead to another subject.
+    fn chunk(&self, id: &str, offset: usize) -> Result<Request, Failure> {
+        if !(1..=64).contains(&id.len()) || !id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+            return Err(invalid(
+                "the id of a transfer must be 1 to 64 letters and digits",
+            ));
+        }
+        Ok(Request {
+            subject: format!("{}.{id}", self.subject),
+            headers: vec![(OFFSET.to_owned(), offset.to_string())],
+            payload: Bytes::new(),
+            timeout: CHUNK_TIMEOUT,
+            apart: false,
+        })
+    }
+}
+
+fn interrupted(error: &RequestError) -> ExchangeError {
+    ExchangeError::NotDelivered(lost("call", error))
+}
+
+fn lost(what: &str, error: &RequestError) -> Failure {
+    let message = format!(
+        "the transfer of a large {what} was interrupted: {}",
+        journal::chain(error)
+    );
+    Failure {
+        retryable: true,
+        ..Failure::permanent(CALL_LOST, &message, EffectOutcome::Unknown)
+    }
+}

@@ -1,0 +1,112 @@
+//! Parses a worker's reply.
+
+use contracts::{
+    canonical::reading::Reader, events::executor::EffectOutcome, size::RESULT_BYTES_MAX,
+};
+use domain::{
+    binding::size,
+    execution::ending::{
+        ACCEPTED_MS_DEFAULT, CODE_CHARS_MAX, Failure, MESSAGE_CHARS_MAX, Returned, workers_code,
+    },
+};
+use serde::{Deserialize, de::IgnoredAny};
+use serde_json::Value;
+
+use super::{Answered, Done};
+
+/// A reply without its optional fields. It has exactly one of these.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+enum WorkerReply {
+    Output(Value),
+    Error(WorkerError),
+    InProgress(IgnoredAny),
+    Accepted(Accepted),
+}
+
+/// The step will be completed later, by the holder of the token.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Accepted {
+    #[serde(default)]
+    expires_after_ms: Option<u64>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct WorkerError {
+    code: String,
+    #[serde(default)]
+    message: Option<String>,
+    #[serde(default)]
+    retryable: bool,
+    #[serde(default)]
+    may_have_been_done: bool,
+}
+
+pub(super) fn read(payload: &[u8]) -> Result<Answered, Failure> {
+    if payload.len() > RESULT_BYTES_MAX {
+        return Err(Failure::result_too_large(payload.len()));
+    }
+    let mut reply = Reader::ANSWER
+        .value(payload)
+        .map_err(|error| invalid(&error.to_string()))?;
+    let mut take = |name| {
+        reply
+            .as_object_mut()?
+            .remove(name)
+            .filter(|it| !it.is_null())
+    };
+    let native = take("native");
+    let keep_invalid_output = match take("keepInvalidOutput") {
+        None => false,
+        Some(Value::Bool(keep)) => keep,
+        Some(_) => return Err(invalid("`keepInvalidOutput` must be `true` or `false`")),
+    };
+    match serde_json::from_value(reply) {
+        Ok(WorkerReply::Output(output)) => Ok(Answered::Done(Done::With(Returned {
+            output,
+            native,
+            keep_invalid_output,
+        }))),
+        Ok(WorkerReply::Error(error)) => Err(failure(error, native)),
+        Ok(WorkerReply::InProgress(_)) => Ok(Answered::InProgress),
+        Ok(WorkerReply::Accepted(accepted)) => Ok(Answered::Done(Done::Later {
+            within_ms: accepted.expires_after_ms.unwrap_or(ACCEPTED_MS_DEFAULT),
+        })),
+        Err(error) => Err(invalid(&format!(
+            "the answer is not `output`, `error`, `inProgress` or `accepted`: {error}"
+        ))),
+    }
+}
+
+fn failure(error: WorkerError, native: Option<Value>) -> Failure {
+    // Short numbers take more room in an event than in JSON.
+    let bytes = native.as_ref().map_or(0, size);
+    if bytes > RESULT_BYTES_MAX {
+        return Failure::result_too_large(bytes);
+    }
+    Failure {
+        code: workers_code(&error.code)
+            .chars()
+            .take(CODE_CHARS_MAX)
+            .collect(),
+        message: error
+            .message
+            .map(|text| text.chars().take(MESSAGE_CHARS_MAX).collect()),
+        retryable: error.retryable,
+        // A worker that reports an error states that the effect has not happened, unless it says
+        // that it cannot tell.
+        outcome: if error.may_have_been_done {
+            EffectOutcome::Unknown
+        } else {
+            EffectOutcome::NotDone
+        },
+        unsent: false,
+        native,
+    }
+}
+
+pub(super) fn invalid(message: &str) -> Failure {
+    Failure::permanent("INVALID_REPLY", message, EffectOutcome::Unknown)
+}

@@ -1,0 +1,123 @@
+//! Requests that may be large. Only the inputs and outputs of steps may exceed the ordinary limits of a
+//! request, so the work of compiling and evaluating a plan stays bounded.
+
+use contracts::{
+    problem::{Code, Problem},
+    registry::OperationName,
+    size::INPUT_BYTES_MAX,
+};
+use domain::binding::size;
+use edge::http::body::{BYTES_MAX, VALUES_MAX};
+use serde_json::{Map, Value};
+
+/// The path to the step values in the request of an operation. `*` matches any item of an array.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "other operations have the ordinary limits"
+)]
+const fn path(operation: OperationName) -> Option<&'static [&'static str]> {
+    match operation {
+        OperationName::IntentSubmit => Some(&["draft", "steps", "*", "with"]),
+        OperationName::ExecutionCorrect => Some(&["inputs"]),
+        OperationName::StepReport | OperationName::ExecutionResolve => Some(&["output"]),
+        _ => None,
+    }
+}
+
+pub(crate) const fn carries_values(operation: OperationName) -> bool {
+    path(operation).is_some()
+}
+
+/// Applies the ordinary limits to everything but step values, and the limit for inputs to those.
+pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> Result<(), Problem> {
+    let mut measure = Measure {
+        has_bindings: operation == OperationName::IntentSubmit,
+        ..Measure::default()
+    };
+    measure.object(request, path(operation));
+    let detail = if measure.largest > INPUT_BYTES_MAX {
+        format!(
+            "the data of one step has {} bytes, and the limit is {INPUT_BYTES_MAX}; send a link to the data instead",
+            measure.largest
+        )
+    } else if measure.bytes > BYTES_MAX {
+        format!(
+            "the request has {} bytes besides the data of steps, and the limit is {BYTES_MAX}; send large data as the inputs of a step",
+            measure.bytes
+        )
+    } else if measure.values > VALUES_MAX {
+        format!(
+            "the request has {} values besides the data of steps, and the limit is {VALUES_MAX}; send large data as the inputs of a step",
+            measure.values
+        )
+    } else {
+        return Ok(());
+    };
+    Err(Problem::new(Code::BodyTooLarge, detail))
+}
+
+#[derive(Default)]
+struct Measure {
+    /// True if step values may contain bindings, which count as structure.
+    has_bindings: bool,
+    /// The size of the structure as compact JSON. Each number counts as one byte.
+    bytes: usize,
+    /// The number of values in the structure.
+    values: usize,
+    /// The size of the largest step value.
+    largest: usize,
+}
+
+impl Measure {
+    /// `path` leads from this value to step values, if there are any in it.
+    fn value(&mut self, value: &Value, path: Option<&[&str]>) {
+        if path.is_some_and(<[_]>::is_empty) {
+            self.largest = self.largest.max(size(value));
+            if self.has_bindings {
+                self.bindings(value);
+            }
+            return;
+        }
+        match value {
+            Value::Object(fields) => self.object(fields, path),
+            Value::Array(items) => {
+                self.add(items.len() + 1);
+                for item in items {
+                    self.value(item, below(path, "*"));
+                }
+            }
+            Value::String(text) => self.add(text.len() + 2),
+            Value::Null | Value::Bool(_) | Value::Number(_) => self.add(1),
+        }
+    }
+
+    fn object(&mut self, fields: &Map<String, Value>, path: Option<&[&str]>) {
+        self.add(1);
+        for (name, field) in fields {
+            self.bytes += name.len() + 4;
+            self.value(field, below(path, name));
+        }
+    }
+
+    fn bindings(&mut self, value: &Value) {
+        match value {
+            Value::Object(fields) if fields.contains_key("$literal") => self.add(1),
+            Value::Object(fields) if fields.keys().any(|name| name.starts_with('$')) => {
+                self.object(fields, None);
+            }
+            Value::Object(fields) => fields.values().for_each(|field| self.bindings(field)),
+            Value::Array(items) => items.iter().for_each(|item| self.bindings(item)),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        }
+    }
+
+    const fn add(&mut self, bytes: usize) {
+        self.values += 1;
+        self.bytes += bytes;
+    }
+}
+
+fn below<'a>(path: Option<&'a [&'a str]>, name: &str) -> Option<&'a [&'a str]> {
+    let (first, rest) = path?.split_first()?;
+    (*first == name).then_some(rest)
+}

@@ -1,0 +1,183 @@
+//! Calls and replies that are too large for one message. `shared/skills/README.md` defines the protocol.
+//!
+//! A worker may only respond to requests, so the executor drives both directions. Each transfer has a subject
+//! of its own, which keeps all its chunks on one worker of the queue group.
+
+use std::time::Duration;
+
+use async_nats::{Client, HeaderMap, Message, Subject, Subscriber};
+use bytes::Bytes;
+use futures::StreamExt as _;
+use tokio::time::timeout;
+
+use crate::wire::{Accepts, header};
+
+/// The total size of a call or a reply, in bytes.
+const LENGTH: &str = "Cp-Length";
+/// The position of a chunk, in bytes.
+const OFFSET: &str = "Cp-Offset";
+/// The last token of the subject that takes the chunks of a call.
+const UPLOAD: &str = "Cp-Upload";
+/// The last token of the subject that returns the chunks of a reply.
+const DOWNLOAD: &str = "Cp-Download";
+
+/// The largest reply that is sent as one message. Every supported broker accepts it.
+pub(crate) const INLINE_BYTES_MAX: usize = 1024 * 1024;
+const CHUNK_BYTES: usize = 512 * 1024;
+
+/// The largest call that is accepted. The executor sends less.
+const CALL_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// The time after which a transfer without progress is abandoned.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TransferError {
+    #[error("`{LENGTH}` must be a number up to {CALL_BYTES_MAX}")]
+    Length,
+    #[error("a chunk has an invalid `{OFFSET}` or length")]
+    Offset,
+    #[error("the caller sent nothing for {} seconds", IDLE_MAX.as_secs())]
+    Abandoned,
+    #[error(transparent)]
+    Subscribe(#[from] async_nats::SubscribeError),
+    #[error(transparent)]
+    Publish(#[from] async_nats::PublishError),
+}
+
+/// The connection and the subjects of one served skill.
+#[derive(Debug, Clone)]
+pub(crate) struct Channel {
+    pub client: Client,
+    pub subject: String,
+    /// The prefix of the executor's reply subjects.
+    pub caller_inbox: String,
+}
+
+impl Channel {
+    /// The subject on which the executor announces a large call.
+    pub(crate) fn offers(&self) -> String {
+        format!("{}.chunks", self.subject)
+    }
+
+    /// Returns the reply subject if the executor sent the message to `subject`. The broker can also deliver
+    /// stored messages to a subscription, if a consumer asks for it: they keep the subject they were stored at
+    /// and expect an acknowledgement.
+    pub(crate) fn caller(&self, message: &Message, subject: &str) -> Option<Subject> {
+        let is_call = |reply: &Subject| {
+            message.subject.as_str() == subject && reply.starts_with(&self.caller_inbox)
+        };
+        let reply_to = message.reply.clone().filter(is_call);
+        if reply_to.is_none() {
+            tracing::warn!(
+                subject = %message.subject,
+                reply_to = message.reply.as_deref(),
+                "refused: not a call of the executor"
+            );
+        }
+        reply_to
+    }
+
+    /// Receives an announced call. Returns it as one message, whose reply goes to the last chunk.
+    pub(crate) async fn receive(
+        &self,
+        offer: Message,
+        mut reply_to: Subject,
+    ) -> Result<(Message, Subject), TransferError> {
+        let length = number(&offer, LENGTH).filter(|length| *length <= CALL_BYTES_MAX);
+        let length = length.ok_or(TransferError::Length)?;
+        let mut transfer = Transfer::open(self).await?;
+        let mut body = Vec::with_capacity(length);
+        while body.len() < length {
+            let mut headers = HeaderMap::new();
+            headers.insert(UPLOAD, transfer.id.as_str());
+            (self.client)
+                .publish_with_headers(reply_to, headers, Bytes::new())
+                .await?;
+            let (offset, chunk, next_reply_to) = transfer.next().await?;
+            if offset != body.len() || chunk.is_empty() || chunk.len() > length - offset {
+                return Err(TransferError::Offset);
+            }
+            body.extend_from_slice(&chunk);
+            reply_to = next_reply_to;
+        }
+        let payload = body.into();
+        Ok((Message { payload, ..offer }, reply_to))
+    }
+
+    /// Sends a reply, in chunks if that is needed and the caller supports it.
+    pub(crate) async fn send(&self, reply_to: Subject, reply: Bytes, accepts: Accepts) {
+        let sent = if reply.len() > INLINE_BYTES_MAX && accepts.chunks {
+            self.send_chunks(reply_to, reply).await
+        } else {
+            let published = self.client.publish(reply_to, reply).await;
+            published.map_err(TransferError::from)
+        };
+        if let Err(error) = sent {
+            tracing::error!(%error, "a reply was not delivered");
+        }
+    }
+
+    async fn send_chunks(&self, reply_to: Subject, reply: Bytes) -> Result<(), TransferError> {
+        let mut transfer = Transfer::open(self).await?;
+        let mut headers = HeaderMap::new();
+        headers.insert(DOWNLOAD, transfer.id.as_str());
+        headers.insert(LENGTH, reply.len().to_string());
+        (self.client)
+            .publish_with_headers(reply_to, headers, Bytes::new())
+            .await?;
+        loop {
+            let (offset, _, reply_to) = transfer.next().await?;
+            let end = offset.saturating_add(CHUNK_BYTES).min(reply.len());
+            let chunk = reply.slice(offset.min(end)..end);
+            self.client.publish(reply_to, chunk).await?;
+            if end == reply.len() {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// The subscription for one transfer. It ends when this is dropped.
+struct Transfer<'a> {
+    channel: &'a Channel,
+    id: String,
+    subject: String,
+    requests: Subscriber,
+}
+
+impl<'a> Transfer<'a> {
+    async fn open(channel: &'a Channel) -> Result<Self, TransferError> {
+        // The last token of an inbox is unique.
+        let inbox = channel.client.new_inbox();
+        let id = inbox.rsplit('.').next().unwrap_or_default().to_owned();
+        let subject = format!("{}.{id}", channel.subject);
+        let requests = channel.client.subscribe(subject.clone()).await?;
+        Ok(Self {
+            channel,
+            id,
+            subject,
+            requests,
+        })
+    }
+
+    /// The offset, the payload and the reply subject of the executor's next request.
+    async fn next(&mut self) -> Result<(usize, Bytes, Subject), TransferError> {
+        let next = async {
+            loop {
+                let request = self.requests.next().await?;
+                if let Some(reply_to) = self.channel.caller(&request, &self.subject) {
+                    return Some((request, reply_to));
+                }
+            }
+        };
+        let next = timeout(IDLE_MAX, next).await.ok().flatten();
+        let (request, reply_to) = next.ok_or(TransferError::Abandoned)?;
+        let offset = number(&request, OFFSET).ok_or(TransferError::Offset)?;
+        Ok((offset, request.payload, reply_to))
+    }
+}
+
+fn number(message: &Message, name: &str) -> Option<usize> {
+    header(message, name)?.parse().ok()
+}
