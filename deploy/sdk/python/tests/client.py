@@ -75,9 +75,22 @@ async def waits_for_people(plane: AsyncControlPlane, approver: AsyncControlPlane
     assert (await waiting).outputs["refund"]["ticket"] == "refund 4900"
 
 
+async def passes_values_unchanged(plane: AsyncControlPlane, approver: AsyncControlPlane) -> None:
+    values = {"id": 2**64 - 1, "filter": {"$gte": -(2**63)}}
+    assert await plane.call("core.echo/echo", values) == values
+    refund = {"ticket": ",".join(map(str, range(200_000))), "amountMinor": 1, "currency": "EUR"}
+    waiting = asyncio.create_task(plane.call("support.desk/refund", refund))
+    while not (approvals := await approver.approvals()) and not waiting.done():
+        await asyncio.sleep(0.05)
+    for approval in approvals:
+        await approver.approve(approval)
+    assert (await waiting)["ticket"] == refund["ticket"]
+
+
 async def all_of_it(approver: str) -> None:
     async with AsyncControlPlane() as plane, AsyncControlPlane(token=approver) as other:
         await waits_for_people(plane, other)
+        await passes_values_unchanged(plane, other)
 
 
 def main() -> None:

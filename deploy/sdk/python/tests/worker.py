@@ -50,6 +50,8 @@ async def handle(call: Call) -> Output:
 
 @worker.action("support.desk/refund")
 def refund(call: Call) -> Output:
+    if len(call.inputs["ticket"]) > 1024 * 1024:
+        return {"ticket": call.inputs["ticket"], "closed": True}
     return effect(f"refund {call.inputs['amountMinor']}")
 
 

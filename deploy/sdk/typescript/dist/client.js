@@ -1,5 +1,6 @@
 import { ControlPlaneError, ExecutionFailed, Refused, StillRunning, Unreachable } from './errors.js';
-import { argumentsOf, hexadecimal, toolsOf, usesOf } from './tools.js';
+import { parseExact, stringifyExact } from './json.js';
+import { argumentsOf, asData, hexadecimal, toolsOf, usesOf } from './tools.js';
 /** The longest time for one answer. Some operations wait up to 10 s for what another service decides. */
 const ANSWERED_WITHIN_MS = 30_000;
 /** A feed says something every 15 s, so a longer silence means that the connection is gone. */
@@ -65,7 +66,7 @@ export class ControlPlane {
         if (!uses.includes('/'))
             uses = await usesOf(uses, await this.#all('action.list', {}));
         const { text = `Call ${uses}`, idempotencyKey, ...waiting } = options;
-        const draft = { steps: [{ id: 'call', uses, with: argumentsOf(uses, given) }] };
+        const draft = { steps: [{ id: 'call', uses, with: asData(argumentsOf(uses, given)) }] };
         const execution = await this.submit(text, { draft, idempotencyKey });
         return (await this.wait(execution, waiting)).outputs.call;
     }
@@ -85,8 +86,10 @@ export class ControlPlane {
         const headers = { 'Content-Type': 'application/json' };
         if (options.idempotencyKey !== undefined)
             headers['Idempotency-Key'] = options.idempotencyKey;
-        const request = { method: 'POST', headers, body: JSON.stringify(input ?? {}) };
-        return this.#answer(`/v1/${operation}`, request, options.signal);
+        const request = { method: 'POST', headers, body: stringifyExact(input ?? {}) };
+        // Schemas are passed on to model libraries, which cannot serialise a `bigint`.
+        const parse = /^(action|skill)\./.test(operation) ? JSON.parse : parseExact;
+        return this.#answer(`/v1/${operation}`, request, options.signal, parse);
     }
     #whoAmI() {
         this.#me ??= this.#answer('/v1/me', {}).catch((error) => {
@@ -151,13 +154,13 @@ export class ControlPlane {
                 await pause(200, stop);
         }
     }
-    #answer(path, request, stop) {
+    #answer(path, request, stop, parse = parseExact) {
         return this.#repeat(async () => {
             const signal = either(stop, AbortSignal.timeout(ANSWERED_WITHIN_MS));
             const response = await this.#fetch(path, { ...request, signal });
             const text = await response.text().catch((error) => this.#lost(error));
             try {
-                return JSON.parse(text);
+                return parse(text);
             }
             catch {
                 throw new Refused('NOT_JSON', 'what answers is not the API: check the URL', [], response.status);

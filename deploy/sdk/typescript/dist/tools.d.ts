@@ -14,4 +14,6 @@ export declare function toolsOf(actions: ActionSummary[]): Promise<Tool[]>;
 export declare function usesOf(name: string, actions: ActionSummary[]): Promise<string>;
 /** The arguments of a call, which some models give as text. */
 export declare function argumentsOf(uses: string, given: object | string): object;
+/** The inputs of a step that pass these arguments unchanged. Arguments that refer to a secret stay plan syntax. */
+export declare function asData(given: object): object;
 export declare function hexadecimal(bytes: Uint8Array): string;

@@ -1,4 +1,5 @@
 import { ControlPlaneError } from './errors.js';
+import { parseExact, stringifyExact } from './json.js';
 /** The longest name that every model takes. */
 const NAME_MAX = 64;
 export async function toolsOf(actions) {
@@ -32,12 +33,17 @@ export function argumentsOf(uses, given) {
     if (typeof given !== 'string')
         return given;
     try {
-        const read = JSON.parse(given || '{}');
+        const read = parseExact(given || '{}');
         if (typeof read === 'object' && read !== null && !Array.isArray(read))
             return read;
     }
     catch { }
     throw new ControlPlaneError('INVALID_JSON', `the arguments of \`${uses}\` are not a JSON object`);
+}
+/** The inputs of a step that pass these arguments unchanged. Arguments that refer to a secret stay plan syntax. */
+export function asData(given) {
+    const text = stringifyExact(given);
+    return text.includes('"$') && !text.includes('{"$secret":') ? { $literal: given } : given;
 }
 const plain = (uses) => uses.replace(/[^A-Za-z0-9_-]/gu, '_');
 async function shortName(uses) {

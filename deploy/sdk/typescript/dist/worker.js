@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { ControlPlane } from './client.js';
 import { ControlPlaneError } from './errors.js';
+import { parseExact, stringifyExact } from './json.js';
 import { Memory } from './memory.js';
 export { ControlPlaneError } from './errors.js';
 /** A broker that is silent for three of these is left: its host may be gone, and nobody would say so. */
@@ -149,7 +150,7 @@ export class Worker {
             await plane.ask('execution.step.report', { ...ticket, outcome: 'failed', errorCode, error, retryable });
         }
         else {
-            this.#memory.end(key, 'done', JSON.stringify({ output: outcome }));
+            this.#memory.end(key, 'done', stringifyExact({ output: outcome }));
             await plane.ask('execution.step.report', { ...ticket, outcome: 'completed', output: outcome });
         }
     }
@@ -274,7 +275,7 @@ export class Worker {
                 answer = this.#memory.accepted(key, accepted, output.withinMs);
             }
             else {
-                answer = JSON.stringify({ output: output ?? {} });
+                answer = stringifyExact({ output: output ?? {} });
                 this.#memory.end(key, 'done', answer);
             }
         }
@@ -297,7 +298,7 @@ export class Worker {
 function read(message, workspace) {
     let body;
     try {
-        body = JSON.parse(message.string()) ?? {};
+        body = parseExact(message.string()) ?? {};
     }
     catch (error) {
         throw new Failure('INVALID_REQUEST', `not a skill call: ${error}`);
@@ -315,7 +316,8 @@ function read(message, workspace) {
 }
 /** Refuses inputs that do not fit the schema. The reasons leave out the inputs, which may be confidential. */
 function check({ validate }, inputs) {
-    if (!validate || validate(inputs) === true)
+    // A validator does not know `bigint`. The control plane has already checked the exact values.
+    if (!validate || validate(JSON.parse(stringifyExact(inputs))) === true)
         return;
     const faults = (validate.errors ?? []).map((fault) => `\`${fault.instancePath || '/'}\` ${fault.message}`);
     throw new Failure('INVALID_INPUTS', faults.join('; '));

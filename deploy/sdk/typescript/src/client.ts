@@ -1,6 +1,7 @@
 import { ControlPlaneError, ExecutionFailed, Refused, StillRunning, Unreachable } from './errors.js';
+import { parseExact, stringifyExact } from './json.js';
 import type { ApprovalSummary, ExecutionRecord, Mode, Operations, Problem, Status } from './operations.js';
-import { argumentsOf, hexadecimal, type Tool, toolsOf, usesOf } from './tools.js';
+import { argumentsOf, asData, hexadecimal, type Tool, toolsOf, usesOf } from './tools.js';
 
 /** The longest time for one answer. Some operations wait up to 10 s for what another service decides. */
 const ANSWERED_WITHIN_MS = 30_000;
@@ -126,7 +127,7 @@ export class ControlPlane {
     let uses = typeof tool === 'string' ? tool : tool.uses;
     if (!uses.includes('/')) uses = await usesOf(uses, await this.#all('action.list', {}));
     const { text = `Call ${uses}`, idempotencyKey, ...waiting } = options;
-    const draft = { steps: [{ id: 'call', uses, with: argumentsOf(uses, given) }] };
+    const draft = { steps: [{ id: 'call', uses, with: asData(argumentsOf(uses, given)) }] };
     const execution = await this.submit(text, { draft, idempotencyKey });
     return (await this.wait(execution, waiting)).outputs.call;
   }
@@ -152,8 +153,10 @@ export class ControlPlane {
   ): Promise<Output<Name>> {
     const headers: Record<string, string> = { 'Content-Type': 'application/json' };
     if (options.idempotencyKey !== undefined) headers['Idempotency-Key'] = options.idempotencyKey;
-    const request = { method: 'POST', headers, body: JSON.stringify(input ?? {}) };
-    return this.#answer(`/v1/${operation}`, request, options.signal);
+    const request = { method: 'POST', headers, body: stringifyExact(input ?? {}) };
+    // Schemas are passed on to model libraries, which cannot serialise a `bigint`.
+    const parse = /^(action|skill)\./.test(operation) ? JSON.parse : parseExact;
+    return this.#answer(`/v1/${operation}`, request, options.signal, parse);
   }
 
   #whoAmI(): Promise<Me> {
@@ -227,13 +230,13 @@ export class ControlPlane {
     }
   }
 
-  #answer<T>(path: string, request: RequestInit, stop?: AbortSignal): Promise<T> {
+  #answer<T>(path: string, request: RequestInit, stop?: AbortSignal, parse = parseExact): Promise<T> {
     return this.#repeat(async () => {
       const signal = either(stop, AbortSignal.timeout(ANSWERED_WITHIN_MS));
       const response = await this.#fetch(path, { ...request, signal });
       const text = await response.text().catch((error) => this.#lost(error));
       try {
-        return JSON.parse(text);
+        return parse(text) as T;
       } catch {
         throw new Refused('NOT_JSON', 'what answers is not the API: check the URL', [], response.status);
       }

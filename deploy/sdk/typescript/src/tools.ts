@@ -1,4 +1,5 @@
 import { ControlPlaneError } from './errors.js';
+import { parseExact, stringifyExact } from './json.js';
 import type { ActionSummary } from './operations.js';
 
 /** An installed action, as language models are told of their tools. */
@@ -47,10 +48,16 @@ export async function usesOf(name: string, actions: ActionSummary[]): Promise<st
 export function argumentsOf(uses: string, given: object | string): object {
   if (typeof given !== 'string') return given;
   try {
-    const read: unknown = JSON.parse(given || '{}');
+    const read: unknown = parseExact(given || '{}');
     if (typeof read === 'object' && read !== null && !Array.isArray(read)) return read;
   } catch {}
   throw new ControlPlaneError('INVALID_JSON', `the arguments of \`${uses}\` are not a JSON object`);
+}
+
+/** The inputs of a step that pass these arguments unchanged. Arguments that refer to a secret stay plan syntax. */
+export function asData(given: object): object {
+  const text = stringifyExact(given);
+  return text.includes('"$') && !text.includes('{"$secret":') ? { $literal: given } : given;
 }
 
 const plain = (uses: string) => uses.replace(/[^A-Za-z0-9_-]/gu, '_');

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { ControlPlane } from './client.js';
 import { ControlPlaneError } from './errors.js';
+import { parseExact, stringifyExact } from './json.js';
 import { Memory } from './memory.js';
 
 export { ControlPlaneError } from './errors.js';
@@ -288,7 +289,7 @@ export class Worker {
       const { code: errorCode, message: error, retryable } = outcome;
       await plane.ask('execution.step.report', { ...ticket, outcome: 'failed', errorCode, error, retryable });
     } else {
-      this.#memory.end(key, 'done', JSON.stringify({ output: outcome }));
+      this.#memory.end(key, 'done', stringifyExact({ output: outcome }));
       await plane.ask('execution.step.report', { ...ticket, outcome: 'completed', output: outcome });
     }
   }
@@ -411,7 +412,7 @@ export class Worker {
         const accepted = JSON.stringify({ accepted: { expiresAfterMs: Math.round(output.withinMs) } });
         answer = this.#memory.accepted(key, accepted, output.withinMs);
       } else {
-        answer = JSON.stringify({ output: output ?? {} });
+        answer = stringifyExact({ output: output ?? {} });
         this.#memory.end(key, 'done', answer);
       }
     } catch (error) {
@@ -434,7 +435,7 @@ export class Worker {
 function read(message: Message, workspace: string): Body {
   let body: Partial<Body>;
   try {
-    body = JSON.parse(message.string()) ?? {};
+    body = parseExact(message.string()) ?? {};
   } catch (error) {
     throw new Failure('INVALID_REQUEST', `not a skill call: ${error}`);
   }
@@ -453,7 +454,8 @@ function read(message: Message, workspace: string): Body {
 
 /** Refuses inputs that do not fit the schema. The reasons leave out the inputs, which may be confidential. */
 function check({ validate }: Action, inputs: object): void {
-  if (!validate || validate(inputs) === true) return;
+  // A validator does not know `bigint`. The control plane has already checked the exact values.
+  if (!validate || validate(JSON.parse(stringifyExact(inputs))) === true) return;
   const faults = (validate.errors ?? []).map((fault) => `\`${fault.instancePath || '/'}\` ${fault.message}`);
   throw new Failure('INVALID_INPUTS', faults.join('; '));
 }

@@ -66,6 +66,16 @@ async function callsTools() {
   await assert.rejects(plane.call('support.desk/handle', { about: 'refused' }), /NO_SUCH_TICKET/);
 }
 
+async function passesValuesUnchanged() {
+  const values = {
+    id: 2n ** 64n - 1n,
+    small: 7,
+    filter: { $gte: -(2n ** 63n) },
+    text: '"1851234567890123457',
+  };
+  assert.deepEqual(await plane.call('core.echo/echo', values), values);
+}
+
 async function waitsForPeople() {
   const approver = new ControlPlane({ token: process.env.APPROVER_TOKEN ?? '' });
   const refund = { ticket: 'lamp', amountMinor: 4900, currency: 'EUR' };
@@ -92,5 +102,6 @@ if (about) {
   await losesAnswers();
   await isRefused();
   await callsTools();
+  await passesValuesUnchanged();
   await waitsForPeople();
 }

@@ -15,7 +15,7 @@ from typing import Any, Literal, TypeAlias, TypedDict, TypeVar
 
 from .errors import ControlPlaneError, ExecutionFailed, Refused, StillRunning, Unreachable
 from .operations import ApprovalSummary, ExecutionRecord, Mode
-from .tools import Tool, arguments_of, tools, uses_of
+from .tools import Tool, arguments_of, as_data, tools, uses_of
 
 T = TypeVar("T")
 
@@ -191,7 +191,7 @@ class Flows:
         uses = tool.uses if isinstance(tool, Tool) else tool
         if "/" not in uses:
             uses = uses_of(uses, (yield from self._all("action.list", {})))
-        draft = {"steps": [{"id": "call", "uses": uses, "with": arguments_of(uses, arguments)}]}
+        draft = {"steps": [{"id": "call", "uses": uses, "with": as_data(arguments_of(uses, arguments))}]}
         execution = yield from self.submit(text or f"Call {uses}", draft, None, None, None, idempotency_key)
         return (yield from self.wait(execution, timeout)).outputs.get("call")
 

@@ -55,6 +55,12 @@ def arguments_of(uses: str, arguments: Mapping[str, Any] | str) -> Mapping[str, 
     return read
 
 
+def as_data(arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The inputs of a step that pass these arguments unchanged. Arguments that refer to a secret stay plan syntax."""
+    text = json.dumps(dict(arguments))
+    return {"$literal": arguments} if '"$' in text and '{"$secret":' not in text else arguments
+
+
 def _tool(action: ActionSummary, is_taken: bool) -> Tool:
     uses = action["uses"]
     # Some models refuse an object without `properties`.

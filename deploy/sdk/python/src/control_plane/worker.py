@@ -28,6 +28,8 @@ try:
     from nats.aio.client import Client
     from nats.aio.msg import Msg
     from nats.errors import Error as NatsError
+
+    from . import chunks
 except ImportError as missing:
     raise ImportError("a worker needs more: pip install 'control-plane-client[worker]'") from missing
 
@@ -36,8 +38,6 @@ log = logging.getLogger("control_plane.worker")
 # A broker that is silent for three of these is left: its host may be gone, and nobody would say so.
 PING_INTERVAL_S = 3
 CONNECTED_WITHIN_S = 5
-# Only the executor calls. The broker also delivers stored messages to any subject, if a consumer asks for it.
-CALLER_INBOX = "_INBOX_executor."
 # Effects that the control plane repeats in doubt.
 REPEATABLE = {"read", "write"}
 
@@ -206,9 +206,11 @@ class Worker:
             if not connecting.done():
                 return
             client = await connecting
-            served = [f"cp.skill.{self._workspace}.{name}" for name in self._actions]
+            skills = [f"cp.skill.{self._workspace}.{name}" for name in self._actions]
+            # The first subjects tell the executor that this worker supports large calls.
+            served = [subject + chunks.OFFERS for subject in skills] + skills
             # Workers of one queue group share the calls.
-            calls = [await client.subscribe(subject, "worker", partial(self._take, subject)) for subject in served]
+            calls = [await client.subscribe(it, "worker", partial(self._take, client, it)) for it in served]
             await client.flush()
             log.info("serving %s of workspace %s", ", ".join(self._actions), self._workspace)
             closing = asyncio.create_task(closed.wait())
@@ -247,7 +249,7 @@ class Worker:
             told["retryable"] = outcome.retryable
             self._memory.end(key, "failed")
         else:
-            self._memory.end(key, "done", json.dumps({"output": outcome}))
+            self._memory.end(key, "done", chunks.to_remember(json.dumps({"output": outcome})))
         if self._plane is not None:
             await self._plane.report(ticket, told)
         else:
@@ -307,14 +309,14 @@ class Worker:
             max_outstanding_pings=2,
         )
 
-    async def _take(self, subject: str, message: Msg) -> None:
-        if message.subject != subject or not message.reply.startswith(CALLER_INBOX):
+    async def _take(self, client: Client, subject: str, message: Msg) -> None:
+        if message.subject != subject or not message.reply.startswith(chunks.CALLER_INBOX):
             log.warning("refused on %s: not a call of the executor", subject)
             return
         connection = self._connection
         # The client awaits this before it delivers the next call, so a full worker stops reading.
         await self._slots.acquire()
-        task = asyncio.create_task(self._answer(message, connection))
+        task = asyncio.create_task(self._answer(client, message, connection))
         self._at_work.add(task)
         task.add_done_callback(self._ended)
 
@@ -324,7 +326,9 @@ class Worker:
         if not task.cancelled() and (error := task.exception()):
             log.error("a call was not answered: %r", error, exc_info=error)
 
-    async def _answer(self, message: Msg, connection: int) -> None:
+    async def _answer(self, client: Client, message: Msg, connection: int) -> None:
+        if message.subject.split(".")[4:] == ["chunks"]:
+            message = await chunks.receive(client, message)
         try:
             answer = await self._once(message)
         except Failure as failure:
@@ -332,7 +336,7 @@ class Worker:
             answer = json.dumps({"error": error})
         # After a lost connection the call comes again, and is answered from memory.
         if answer is not None and connection == self._connection:
-            await message.respond(answer.encode())
+            await chunks.send(client, message, answer.encode())
 
     async def _once(self, message: Msg) -> str | None:
         """The answer to a call, or None where any answer might be false."""
@@ -387,7 +391,7 @@ class Worker:
             accepted = json.dumps({"accepted": {"expiresAfterMs": round(output.within_s * 1000)}})
             return self._memory.accepted(call.key, accepted, output.within_s)
         answer = json.dumps({"output": output or {}})
-        self._memory.end(call.key, "done", answer)
+        self._memory.end(call.key, "done", chunks.to_remember(answer))
         return answer
 
 
