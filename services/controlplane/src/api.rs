@@ -5,6 +5,7 @@ mod nats;
 use std::{error::Error, fs, path::Path, time::Duration};
 
 use contracts::{
+    canonical::decimal,
     ids::{PrincipalId, WorkspaceId},
     registry::{Kind, OperationName},
 };
@@ -167,10 +168,10 @@ impl Api {
     ) -> Result<O, Failure> {
         let entry = operation.entry();
         let name = entry.key.trim_start_matches("controlPlane.");
+        let input = decimal::untag_bytes(serde_json::to_vec(input).map_err(anyhow::Error::new)?);
         if let Some(nats) = &self.nats {
-            let input = serde_json::to_vec(input).map_err(anyhow::Error::new)?;
             let answer = nats.ask(name, input, key).await?;
-            return serde_json::from_slice(&answer).map_err(|error| {
+            return serde_json::from_slice(&decimal::tag(&answer)).map_err(|error| {
                 Failure::Other(
                     anyhow::Error::new(error)
                         .context(format!("`{name}` gave an answer that cannot be read")),
@@ -187,7 +188,8 @@ impl Api {
             .post(&url)
             .bearer_auth(&self.token)
             .timeout(ANSWER_WITHIN)
-            .json(input);
+            .header(header::CONTENT_TYPE, "application/json")
+            .body(input);
         if let Some(key) = key {
             request = request.header("Idempotency-Key", key);
         }
@@ -196,11 +198,13 @@ impl Api {
             .await
             .map_err(|error| unreachable_at(&url, error))?;
         let response = accepted(response).await?;
-        response.json().await.map_err(|error| {
-            Failure::Other(
-                anyhow::Error::new(error)
-                    .context(format!("`{url}` gave an answer that cannot be read")),
-            )
+        let read = async {
+            anyhow::Ok(serde_json::from_slice(&decimal::tag(
+                &response.bytes().await?,
+            ))?)
+        };
+        read.await.map_err(|error| {
+            Failure::Other(error.context(format!("`{url}` gave an answer that cannot be read")))
         })
     }
 

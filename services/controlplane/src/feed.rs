@@ -3,7 +3,9 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use contracts::{event::EventName, ids::ExecutionId, position::Positions, time::Timestamp};
+use contracts::{
+    canonical::decimal, event::EventName, ids::ExecutionId, position::Positions, time::Timestamp,
+};
 use reqwest::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -262,7 +264,8 @@ fn parse(block: &str) -> Result<(Option<String>, Option<CloudEvent>), Failure> {
     if data.is_empty() {
         return Ok((id, None));
     }
-    let event = serde_json::from_str(&data).map_err(|error| unreadable(&error.to_string()))?;
+    let event = serde_json::from_slice(&decimal::tag(data.as_bytes()))
+        .map_err(|error| unreadable(&error.to_string()))?;
     Ok((id, Some(event)))
 }
 

@@ -173,7 +173,7 @@ fn parameter(text: &str) -> Result<(String, Value), String> {
         .filter(|(name, _)| !name.is_empty())
         .ok_or_else(|| "write it as `name=text` or `name:=JSON`".to_owned())?;
     match name.strip_suffix(':') {
-        Some(name) => match Reader::INPUT.value(value.as_bytes()) {
+        Some(name) => match Reader::LARGE_INPUT.value(value.as_bytes()) {
             Ok(value) => Ok((name.to_owned(), value)),
             Err(error) => Err(format!("`{value}` is not read: {error}")),
         },

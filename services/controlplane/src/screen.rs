@@ -5,6 +5,7 @@ use std::{
     sync::OnceLock,
 };
 
+use contracts::canonical::decimal;
 pub use contracts::wording::{count, plain};
 use serde::Serialize;
 use serde_json::json;
@@ -172,7 +173,7 @@ static BROKEN: OnceLock<io::Error> = OnceLock::new();
 
 /// Writes a line to standard output, and keeps the first error.
 pub fn put(text: &str) {
-    if let Err(error) = writeln!(io::stdout().lock(), "{text}") {
+    if let Err(error) = writeln!(io::stdout().lock(), "{}", decimal::untag(text)) {
         let _ = BROKEN.set(error);
     }
 }
@@ -212,6 +213,7 @@ pub fn pretty(value: &serde_json::Value, indent: &str) -> String {
 /// JSON in one line that can be broken between its members.
 pub fn spaced(value: &serde_json::Value) -> String {
     let text = serde_json::to_string_pretty(value).unwrap_or_default();
+    let text = decimal::untag(&text);
     let lines: Vec<&str> = text.lines().map(str::trim_start).collect();
     lines.join(" ")
 }

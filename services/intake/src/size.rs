@@ -2,12 +2,16 @@
 //! request, so the work of compiling and evaluating a plan stays bounded.
 
 use contracts::{
+    canonical::decimal,
     problem::{Code, Problem},
     registry::OperationName,
     size::INPUT_BYTES_MAX,
 };
-use domain::binding::size;
-use edge::http::body::{BYTES_MAX, VALUES_MAX};
+use domain::{binding::size, schema::join};
+use edge::http::{
+    body::{BYTES_MAX, VALUES_MAX},
+    input::one_finding,
+};
 use serde_json::{Map, Value};
 
 /// The path to the step values in the request of an operation. `*` matches any item of an array.
@@ -30,6 +34,14 @@ pub(crate) const fn carries_values(operation: OperationName) -> bool {
 
 /// Applies the ordinary limits to everything but step values, and the limit for inputs to those.
 pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> Result<(), Problem> {
+    // Other fields are strings, which must not receive a tagged number.
+    let is_number = |value: &Value| value.as_str().and_then(decimal::digits).is_some();
+    if let Some((name, _)) =
+        (request.iter()).find(|(name, value)| *name != "output" && is_number(value))
+    {
+        let message = "this field does not accept a number with so many digits".to_owned();
+        return Err(one_finding(&join("", name), "NUMBER_NOT_EXACT", message));
+    }
     let mut measure = Measure {
         has_bindings: operation == OperationName::IntentSubmit,
         ..Measure::default()

@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use contracts::{
-    canonical::Digest,
+    canonical::{Digest, decimal},
     problem::{Code, Problem},
 };
 use serde::Serialize;
@@ -24,10 +24,12 @@ pub struct RequestHead<'a> {
 
 /// Builds the response: the answer, or 304 if the caller already has it.
 pub fn shown<T: Serialize>(asked: RequestHead<'_>, answer: &T) -> Result<Response, Problem> {
-    let body = serde_json::to_vec(answer).map_err(|error| {
-        tracing::error!(%error, "an answer cannot be written as JSON");
-        Problem::of(Code::Internal)
-    })?;
+    let body = serde_json::to_vec(answer)
+        .map(decimal::untag_bytes)
+        .map_err(|error| {
+            tracing::error!(%error, "an answer cannot be written as JSON");
+            Problem::of(Code::Internal)
+        })?;
     let tag = format!("W/\"{}\"", Digest::of(without_position(&body)));
     let mut response = if *asked.method == Method::GET && has(asked.headers, &tag) {
         StatusCode::NOT_MODIFIED.into_response()

@@ -1,5 +1,6 @@
 //! Excerpts of inputs for lists. An excerpt has every member while there is room, and shortens long texts.
 
+use contracts::canonical::decimal;
 use serde_json::{Map, Value};
 
 /// The approximate size of all texts together.
@@ -34,6 +35,9 @@ impl Excerpt {
                 value.clone()
             }
             Value::String(text) => {
+                // A number that has to be shortened is shown as a string.
+                let number = decimal::digits(text).filter(|_| text.len() > CHARS_MAX);
+                let text = number.unwrap_or(text);
                 let mut short: String = text.chars().take(CHARS_MAX).collect();
                 if short.len() < text.len() {
                     short.push('…');

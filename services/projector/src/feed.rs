@@ -16,6 +16,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::response::sse::Event;
 use contracts::{
+    canonical::decimal,
     plan::Status,
     position::{Position, Positions},
     record::Recorded,
@@ -117,7 +118,7 @@ fn message(
             if let (Some(members), Some(status)) = (event.as_object_mut(), status) {
                 members.insert(Feed::STATUS.to_owned(), status.as_str().into());
             }
-            message.data(event.to_string())
+            message.data(decimal::untag(&event.to_string()))
         }
         Err(error) => {
             let (id, reason) = (recorded.id(), chain(&error));

@@ -3,6 +3,7 @@
 //! The encoding is RFC 8785, except for integers beyond ±2⁵³. The RFC rounds them to doubles, so two
 //! different ids could have the same digest. [`Version`] defines what happens to them instead.
 //!
+//! * [`decimal`]: numbers that fit neither an integer nor a double
 //! * [`reading`]: incoming JSON, parsed the same way at every entry point
 
 use std::{fmt, io, str::FromStr};
@@ -14,6 +15,7 @@ use sha2::{Digest as _, Sha256};
 use self::writing::Writing;
 use crate::text;
 
+pub mod decimal;
 pub mod reading;
 mod writing;
 
@@ -31,7 +33,8 @@ pub struct InvalidDigest;
 pub enum Version {
     /// Version 1, used by rules 1 and 2: whole numbers beyond ±2⁵³ are rejected.
     SafeIntegers,
-    /// Version 2: 64-bit integers are written with all their digits, and large doubles as in RFC 8785.
+    /// Version 2: 64-bit integers are written with all their digits, large doubles as in RFC 8785, and
+    /// longer numbers as they were received.
     #[default]
     Lossless,
 }
@@ -52,6 +55,7 @@ impl Version {
         // The formatter keeps the output in `out`, so nothing has to reach the writer.
         let mut serializer = serde_json::Serializer::with_formatter(io::sink(), &mut writing);
         match value.serialize(&mut serializer) {
+            Ok(()) if self == Self::Lossless => Ok(decimal::untag_bytes(writing.out)),
             Ok(()) => Ok(writing.out),
             Err(error) => Err(writing.refused.unwrap_or_else(|| NotCanonical {
                 path: String::new(),

@@ -17,6 +17,7 @@ use std::{
     rc::Rc,
 };
 
+use contracts::canonical::decimal;
 use jsonschema::{PatternOptions, Validator};
 use serde_json::Value;
 
@@ -130,6 +131,7 @@ fn compile_trying(
 
 /// Returns every fault of `instance`, sorted.
 pub fn faults(schema: &Value, instance: &Value) -> Result<Vec<Fault>, InvalidSchema> {
+    let instance = &*decimal::approximated(instance);
     let validator = compiled(schema, instance)?;
     let mut faults: Vec<Fault> = validator
         .iter_errors(instance)
@@ -268,11 +270,12 @@ pub fn types(schema: &Value) -> Vec<&str> {
 }
 
 /// The JSON type of a value.
-pub const fn type_of(value: &Value) -> &'static str {
+pub fn type_of(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "boolean",
         Value::Number(_) => "number",
+        Value::String(text) if decimal::digits(text).is_some() => "number",
         Value::String(_) => "string",
         Value::Array(_) => "array",
         Value::Object(_) => "object",

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
-    canonical::Version,
+    canonical::{Version, decimal},
     events::intake::IntentReceived,
     facts::{FACTS_VERSION, Facts, Sighting, StepFacts, TextSignal},
     ids::{ActionName, Pin, StepId, WorkspaceId},
@@ -202,6 +202,7 @@ fn visible(action: &ActionDefinition, inputs: &Value) -> VisibleInputs {
     let value = |pointer| match inputs.pointer(pointer)? {
         Value::Bool(value) => Some(InputValue::Boolean(*value)),
         Value::Number(number) => number.as_i64().map(InputValue::Integer),
+        Value::String(text) if decimal::digits(text).is_some() => None,
         Value::String(text) => {
             (text.len() <= TEXT_BYTES_MAX).then(|| InputValue::String(text.clone()))
         }

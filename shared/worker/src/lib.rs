@@ -20,6 +20,7 @@ mod link;
 mod serve;
 pub mod wire;
 
+pub use contracts::canonical::decimal;
 pub use link::{Tls, Unanswered};
 pub use serve::{ConnectError, Limits, ServeError, Worker};
 pub use wire::{Call, Failure, Reply, Response};

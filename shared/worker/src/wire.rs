@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use async_nats::{HeaderMap, Message};
 use bytes::Bytes;
+use contracts::canonical::decimal;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
@@ -62,6 +63,8 @@ pub struct Call {
     /// The time when the caller stops waiting, in RFC 3339. The caller then decides how to go on, so the call
     /// must not begin later.
     pub deadline: String,
+    /// A number with more digits than a `Value` can hold is a tagged string, here and in outputs.
+    /// [`decimal::digits`] returns its digits.
     pub inputs: Value,
     /// Sent in the `traceparent` header, not in the body.
     #[serde(skip)]
@@ -102,7 +105,7 @@ impl Call {
     }
 
     pub(crate) fn read(message: &Message, workspace: &str) -> Result<Self, InvalidCall> {
-        let mut call: Self = serde_json::from_slice(&message.payload)?;
+        let mut call: Self = serde_json::from_slice(&decimal::tag(&message.payload))?;
         let header = |name| header(message, name).map(str::to_owned);
         if header(IDEMPOTENCY_KEY).is_some_and(|key| key != call.idempotency_key) {
             return Err(InvalidCall::KeysDiffer);
@@ -191,7 +194,7 @@ impl Response {
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, InvalidReply> {
-        let mut fields: Map<String, Value> = serde_json::from_slice(bytes)?;
+        let mut fields: Map<String, Value> = serde_json::from_slice(&decimal::tag(bytes))?;
         let native = fields.remove(NATIVE);
         let keep_invalid_output = fields.remove(KEEP_INVALID_OUTPUT) == Some(Value::Bool(true));
         let reply = serde_json::from_value(Value::Object(fields))?;
@@ -223,7 +226,7 @@ impl Response {
             native: self.native.as_ref().filter(|_| is_final),
             keep_invalid_output: self.keep_invalid_output && is_output,
         };
-        serde_json::to_vec(&body).map(Bytes::from)
+        serde_json::to_vec(&body).map(|json| decimal::untag_bytes(json).into())
     }
 }
 
@@ -280,7 +283,7 @@ impl Reply {
     }
 
     pub fn encode(&self) -> serde_json::Result<Bytes> {
-        serde_json::to_vec(self).map(Bytes::from)
+        serde_json::to_vec(self).map(|json| decimal::untag_bytes(json).into())
     }
 }
 

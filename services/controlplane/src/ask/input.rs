@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use contracts::canonical::reading::{Reader, places, text};
+use contracts::canonical::reading::{Digits, Reader, places, text};
 use edge::http::input::fitting;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -77,7 +77,12 @@ impl InputText {
 
     /// Parses the text as a document, or reports every violation of its schema.
     pub fn document<T: DeserializeOwned>(&self, schema: &Value) -> Result<T, Failure> {
-        let value = self.value()?;
+        // Documents are signed and hashed, and cannot contain tagged numbers.
+        let digits = Digits::Kept;
+        let value = self.read(Reader {
+            digits,
+            ..Reader::LARGE_INPUT
+        })?;
         fitting(schema, &value).map_err(|findings| {
             let faults = findings.iter().map(|found| {
                 let line = places::line(&self.text, &found.path);
@@ -93,7 +98,11 @@ impl InputText {
     }
 
     pub fn value(&self) -> Result<Value, Failure> {
-        Reader::LARGE_INPUT
+        self.read(Reader::LARGE_INPUT)
+    }
+
+    fn read(&self, reader: Reader) -> Result<Value, Failure> {
+        reader
             .value(self.text.as_bytes())
             .map_err(|error| Failure::Usage(format!("`{}` is not read\n{error}", self.name)))
     }

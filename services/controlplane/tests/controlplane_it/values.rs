@@ -1,6 +1,9 @@
 //! Values pass unchanged from the command line through all services to a worker and back.
 
-use std::fs;
+use std::{
+    fs,
+    sync::{Arc, Mutex},
+};
 
 use contracts::size::{INPUT_BYTES_MAX, RESULT_BYTES_MAX};
 use serde_json::{Value, json};
@@ -14,6 +17,8 @@ use crate::{asking::wait_until, world::World};
 struct Setup {
     world: World,
     _plain: Guest,
+    /// The last call that the plain worker received.
+    received: Arc<Mutex<String>>,
 }
 
 impl Setup {
@@ -30,11 +35,17 @@ impl Setup {
             (kit.serve_responses("demo", "kit", handler, std::future::pending())).await
         });
         let plain = Guest::connect(url, "worker", password, "_INBOX_worker").await;
-        let reply = |_: &_, _: &_| br#"{"output":{"id":"seven"}}"#.to_vec();
+        let received = Arc::<Mutex<String>>::default();
+        let last = Arc::clone(&received);
+        let reply = move |_: &_, call: &[u8]| {
+            *last.lock().unwrap() = String::from_utf8_lossy(call).into_owned();
+            br#"{"output":{"id":"seven"}}"#.to_vec()
+        };
         plain.answer("cp.skill.demo.plain", reply).await;
         let setup = Self {
             world,
             _plain: plain,
+            received,
         };
         setup.install("kit");
         setup.install("plain");
@@ -226,5 +237,39 @@ async fn large_values_pass_in_chunks() {
         let rejected = world.type_in(&["intent", "submit", "call", "--draft", &draft]);
         assert!(rejected.err.contains("BODY_TOO_LARGE"), "{}", rejected.err);
     }
+    setup.replays();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_decimals_and_the_order_of_fields_are_kept() {
+    let setup = Setup::new().await;
+    let world = &setup.world;
+    let inputs = r#"{"z":0.123456789012345678,"id":7,"a":[100000000000000000000]}"#;
+    let draft = format!(
+        r#"{{"steps":[{{"id":"a","uses":"kit/echo","with":{inputs}}},
+        {{"id":"b","uses":"kit/echo","with":{{"n":{{"$from":"/steps/a/output/z"}},
+        "t":{{"$text":"rate {{{{/steps/a/output/z}}}}"}}}}}}]}}"#
+    );
+    let id = world.submit(&["call", "--draft", &draft]);
+    wait_until(world, &id, COMPLETED).await;
+    let got = world
+        .type_in(&["--json", "execution", "get", &id, "--payloads"])
+        .out;
+    let second = r#"{"n":0.123456789012345678,"t":"rate 0.123456789012345678"}"#;
+    for output in [inputs, second] {
+        assert!(got.contains(&format!(r#""output":{output}"#)), "{got}");
+    }
+
+    // A worker without a kit receives the number itself.
+    let draft = format!(r#"{{"steps":[{{"id":"a","uses":"plain/echo","with":{inputs}}}]}}"#);
+    let id = world.submit(&["call", "--draft", &draft]);
+    wait_until(world, &id, FAILED).await;
+    let received = setup.received.lock().unwrap().clone();
+    assert!(received.contains(inputs), "{received}");
+
+    let fraction =
+        r#"{"steps":[{"id":"a","uses":"kit/echo","with":{"id":7.00000000000000000001}}]}"#;
+    let id = world.submit(&["call", "--draft", fraction]);
+    wait_until(world, &id, "plan.rejected").await;
     setup.replays();
 }

@@ -9,7 +9,7 @@
 
 use std::{future::pending, pin::pin, time::Duration};
 
-use contracts::{events::executor::EffectOutcome, subject::AggregateId};
+use contracts::{canonical::decimal, events::executor::EffectOutcome, subject::AggregateId};
 use domain::execution::{Execution, Step, ending::Failure};
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use host::aggregate;
@@ -204,7 +204,7 @@ impl Call {
         Request {
             subject: skill_subject(&self.workspace, name),
             headers,
-            payload: body.to_string().into_bytes().into(),
+            payload: decimal::untag_bytes(body.to_string().into_bytes()).into(),
             timeout,
             apart,
         }

@@ -1,7 +1,9 @@
 //! Parses a worker's reply.
 
 use contracts::{
-    canonical::reading::Reader, events::executor::EffectOutcome, size::RESULT_BYTES_MAX,
+    canonical::{decimal, reading::Reader},
+    events::executor::EffectOutcome,
+    size::RESULT_BYTES_MAX,
 };
 use domain::{
     binding::size,
@@ -85,6 +87,9 @@ fn failure(error: WorkerError, native: Option<Value>) -> Failure {
     let bytes = native.as_ref().map_or(0, size);
     if bytes > RESULT_BYTES_MAX {
         return Failure::result_too_large(bytes);
+    }
+    if (error.message.iter().chain([&error.code])).any(|text| decimal::digits(text).is_some()) {
+        return invalid("the `code` and the `message` of an error must be strings");
     }
     Failure {
         code: workers_code(&error.code)

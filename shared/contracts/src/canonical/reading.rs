@@ -6,12 +6,13 @@
 //! * [`places`]: faults in well-formed JSON, with their places
 //! * [`cause`]: the cause of a syntax error, in a person's words
 
-use std::{cell::Cell, fmt};
+use std::{borrow::Cow, cell::Cell, fmt};
 
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
 use self::places::Fault;
+use super::decimal;
 use crate::size::VALUES_MAX;
 
 mod cause;
@@ -36,8 +37,10 @@ pub enum Digits {
     Kept,
     /// Every decimal, rounded to the nearest double.
     Nearest,
-    /// Every number. One that would lose digits becomes a string with the same digits.
-    Quoted,
+    /// Every number. One that would lose digits is tagged, see [`decimal`].
+    Tagged,
+    /// Like `Tagged`, and neither a duplicate field nor a string that looks tagged is rejected.
+    Lenient,
 }
 
 /// The reason why JSON was refused.
@@ -70,6 +73,7 @@ impl Reader {
     /// Limits for requests and files that carry the inputs or the output of a step.
     pub const LARGE_INPUT: Self = Self {
         values_max: VALUES_MAX,
+        digits: Digits::Tagged,
         ..Self::INPUT
     };
 
@@ -77,7 +81,7 @@ impl Reader {
     pub const ANSWER: Self = Self {
         depth_max: 127,
         values_max: 2 * VALUES_MAX,
-        digits: Digits::Kept,
+        digits: Digits::Tagged,
     };
 
     /// Limits for responses of external systems. The call has already happened, so no number and no
@@ -85,7 +89,7 @@ impl Reader {
     pub const RESULT: Self = Self {
         depth_max: 120,
         values_max: VALUES_MAX,
-        digits: Digits::Quoted,
+        digits: Digits::Lenient,
     };
 
     /// Limits for documents that other systems write for any reader, such as tokens. Their decimals
@@ -113,18 +117,22 @@ impl Reader {
             (Err(error), None) => return Err(cause::of(bytes, &error)),
             (Ok(value), None) => value,
         };
-        if self.digits == Digits::Quoted {
-            let quoted = seen.has_float.get().then(|| places::quote_inexact(bytes));
-            return quoted.flatten().map_or(Ok(value), |json| self.value(&json));
-        }
-        let is_doubtful =
-            seen.is_twice.get() || (seen.has_float.get() && self.digits != Digits::Nearest);
+        let is_doubtful = (seen.is_twice.get() && self.digits != Digits::Lenient)
+            || (seen.has_float.get() && self.digits == Digits::Kept);
         if is_doubtful {
             // This second pass is rare: documents in good order are read only once.
             let faults = places::faults(bytes, self.digits);
             if !faults.is_empty() {
                 return Err(Unreadable::Faulty(faults));
             }
+        }
+        if seen.has_float.get()
+            && matches!(self.digits, Digits::Tagged | Digits::Lenient)
+            && let Cow::Owned(tagged) = decimal::tag(bytes)
+        {
+            drop(value);
+            let digits = Digits::Lenient;
+            return Self { digits, ..self }.value(&tagged);
         }
         Ok(value)
     }
@@ -213,11 +221,18 @@ impl<'de> Visitor<'de> for Strict<'_> {
             .ok_or_else(|| E::custom("a number out of range"))
     }
 
-    fn visit_str<E>(self, value: &str) -> Result<Value, E> {
-        Ok(Value::String(value.to_owned()))
+    fn visit_str<E: serde::de::Error>(self, value: &str) -> Result<Value, E> {
+        self.visit_string(value.to_owned())
     }
 
-    fn visit_string<E>(self, value: String) -> Result<Value, E> {
+    fn visit_string<E: serde::de::Error>(self, value: String) -> Result<Value, E> {
+        if self.reader.digits != Digits::Lenient && value.starts_with(decimal::TAG) {
+            let why = format!(
+                "a string begins with the reserved prefix `{}`; send a number instead",
+                decimal::TAG
+            );
+            return Err(E::custom(why));
+        }
         Ok(Value::String(value))
     }
 

@@ -1,6 +1,7 @@
 //! JSON from callers, workers and people: it is read completely, or refused with the place of the
 //! fault.
 
+use contracts::canonical::decimal;
 use contracts::canonical::reading::{Reader, Unreadable, places, text};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -241,14 +242,42 @@ proptest! {
 }
 
 #[test]
-fn a_response_of_an_external_system_is_never_rounded() {
-    let sent = br#"{"id": 18446744073709551615, "price": 19.90, "s": "\"1.00000000000000000001", "a": 1, "a": 2,
-        "long": [0.123456789012345678, -18446744073709551617, 1.00000000000000000001e5]}"#;
-    let expected = json!({
-        "id": u64::MAX, "price": 19.9, "s": "\"1.00000000000000000001", "a": 2,
-        "long": ["0.123456789012345678", "-18446744073709551617", "1.00000000000000000001e5"],
-    });
-    assert_eq!(Reader::RESULT.value(sent), Ok(expected));
-    let alone = Reader::RESULT.value(b"0.123456789012345678");
-    assert_eq!(alone, Ok(json!("0.123456789012345678")));
+fn long_numbers_survive_a_round_trip() {
+    let sent = r#"{"z":18446744073709551615,"s":"\"1.00000000000000000001","a":[0.123456789012345678,-18446744073709551617,100000000000000000000,1.00000000000000000001e5,1e-999,0.5]}"#;
+    for reader in [Reader::LARGE_INPUT, Reader::ANSWER, Reader::RESULT] {
+        let value = reader.value(sent.as_bytes()).unwrap();
+        assert_eq!(decimal::untag(&value.to_string()), sent);
+        let canonical = contracts::canonical::to_bytes(&value["a"][0]).unwrap();
+        assert_eq!(canonical, b"0.123456789012345678");
+    }
+    assert_eq!(
+        Reader::RESULT.value(br#"{"a":1,"a":2}"#),
+        Ok(json!({ "a": 2 }))
+    );
+}
+
+#[test]
+fn no_string_of_a_user_is_taken_for_a_number() {
+    let tag = decimal::TAG;
+    for reader in [Reader::INPUT, Reader::LARGE_INPUT, Reader::ANSWER] {
+        let escaped = format!("\"\\u0024{}1\"", tag.trim_start_matches('$'));
+        let error = reader.value(escaped.as_bytes()).unwrap_err();
+        assert!(error.to_string().contains("reserved prefix"), "{error}");
+    }
+    let tagged = format!("{tag}1");
+    let others =
+        json!({ &tagged: [format!("\"{tagged}"), format!("{tag}1,2"), format!("{tag}true")] });
+    assert_eq!(decimal::untag(&others.to_string()), others.to_string());
+}
+
+#[test]
+fn an_approximation_stays_on_its_side_of_a_bound() {
+    let approximated = |number: &str| {
+        let value = Reader::RESULT.value(number.as_bytes()).unwrap();
+        decimal::approximated(&value).as_f64().unwrap()
+    };
+    assert!(approximated("100.00000000000000000001") > 100.0);
+    assert!(approximated("99.99999999999999999999") < 100.0);
+    assert!(approximated("-0.10000000000000000000001") < -0.1);
+    assert!(approximated("1e-999") > 0.0);
 }

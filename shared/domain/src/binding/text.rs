@@ -9,6 +9,7 @@
 
 use std::fmt::Write as _;
 
+use contracts::canonical::decimal;
 use serde_json::{Number, Value, json};
 
 use super::{Malformed, Place, Reference, parse_from};
@@ -170,7 +171,7 @@ pub fn shown_or(value: &Value, default: Option<&Value>) -> Result<String, &'stat
 /// Returns a value as it stands in a text, or `None` if it cannot stand there.
 fn shown(value: &Value) -> Option<String> {
     match value {
-        Value::String(text) => Some(text.clone()),
+        Value::String(text) => Some(decimal::digits(text).unwrap_or(text).to_owned()),
         Value::Number(number) => Some(digits(number)),
         Value::Bool(value) => Some(value.to_string()),
         Value::Null | Value::Array(_) | Value::Object(_) => None,

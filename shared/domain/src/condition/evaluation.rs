@@ -305,12 +305,17 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                 }
                 Ok(true)
             }
+            (Val::Whole(_) | Val::Float(_), Val::Whole(_) | Val::Float(_)) => {
+                unrounded([left, right])?;
+                Ok(compare(left, right) == Some(Ordering::Equal))
+            }
             // Values of two kinds are never equal.
-            _ => Ok(compare(left, right) == Some(Ordering::Equal)),
+            _ => Ok(false),
         }
     }
 
     fn compare(&mut self, order: Order, left: &Val<'_>, right: &Val<'_>) -> Result<bool> {
+        unrounded([left, right])?;
         let found = if let (Some(left), Some(right)) = (left.text(), right.text()) {
             self.text_work(left)?;
             left.cmp(right)
@@ -336,6 +341,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
         left: &Val<'_>,
         right: &Val<'_>,
     ) -> Result<Val<'e>> {
+        unrounded([left, right])?;
         if let (Operation::Add, Some(left), Some(right)) = (operation, left.text(), right.text()) {
             self.work(left.len() + right.len())?;
             return Ok(Val::Joined(Rc::from(format!("{left}{right}"))));
@@ -379,6 +385,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
     }
 
     fn call(&mut self, function: Function, args: &[Val<'e>]) -> Result<Val<'e>> {
+        unrounded(args)?;
         for text in args.iter().filter_map(Val::text) {
             self.work(text.len() / TEXT_BYTES)?;
         }
@@ -460,6 +467,15 @@ impl<'v, 'e> Items<'v, 'e> {
             Self::Names(names) => names.get(index).map(|name| Val::Text(name)),
         }
     }
+}
+
+fn unrounded<'v>(values: impl IntoIterator<Item = &'v Val<'v>>) -> Result<()> {
+    if values.into_iter().any(Val::is_too_long) {
+        return wrong(
+            "a number has more digits than a double can hold and would be rounded: let a step evaluate it",
+        );
+    }
+    Ok(())
 }
 
 fn member<'e>(of: &Val<'e>, name: &str) -> Result<Option<&'e Value>> {

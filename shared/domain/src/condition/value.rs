@@ -2,6 +2,7 @@
 
 use std::{cmp::Ordering, rc::Rc};
 
+use contracts::canonical::decimal;
 use serde_json::{Map, Value};
 
 #[derive(Debug, Clone)]
@@ -9,6 +10,7 @@ pub(super) enum Val<'a> {
     Null,
     Bool(bool),
     Whole(i128),
+    /// NaN represents a number with more digits than a double can hold.
     Float(f64),
     Text(&'a str),
     /// A text that was joined.
@@ -29,10 +31,16 @@ impl<'a> Val<'a> {
                 (None, Some(whole)) => Self::Whole(i128::from(whole)),
                 (None, None) => Self::Float(number.as_f64().unwrap_or(f64::NAN)),
             },
+            Value::String(text) if decimal::digits(text).is_some() => Self::Float(f64::NAN),
             Value::String(text) => Self::Text(text),
             Value::Array(items) => Self::List(items),
             Value::Object(members) => Self::Object(members),
         }
+    }
+
+    /// Returns whether this number cannot be used without rounding it.
+    pub const fn is_too_long(&self) -> bool {
+        matches!(self, Self::Float(float) if float.is_nan())
     }
 
     pub const fn kind(&self) -> &'static str {

@@ -145,6 +145,23 @@ fn a_condition_fails_rather_than_rounds() {
 }
 
 #[test]
+fn a_long_decimal_is_neither_compared_nor_taken_for_a_string() {
+    let reader = contracts::canonical::reading::Reader::ANSWER;
+    let output = reader.value(br#"{"r":0.100000000000000000001}"#).unwrap();
+    for condition in [
+        "r > 0.1",
+        "r == 0.1",
+        "r * 2 > 0",
+        "r in [0.1]",
+        "r.contains('1')",
+    ] {
+        let error = decide(&format!("steps.o.output.{condition}"), &output).unwrap_err();
+        assert!(error.contains("would be rounded"), "{condition}: {error}");
+    }
+    assert_eq!(decide("steps.o.output.r != null", &output), Ok(true));
+}
+
+#[test]
 fn numbers_are_compared_exactly_and_may_be_mixed() {
     let large = "steps.o.output.big == 9007199254740993 && steps.o.output.big > 9007199254740992.0";
     assert_eq!(decide(large, &output()), Ok(true));

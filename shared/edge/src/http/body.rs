@@ -37,6 +37,12 @@ pub const DEPTH_MAX: usize = Reader::INPUT.depth_max;
 /// The maximum number of values in a body.
 pub const VALUES_MAX: usize = Reader::INPUT.values_max;
 
+/// Reads the values of a step within the ordinary limits.
+const SMALL_INPUT: Reader = Reader {
+    values_max: VALUES_MAX,
+    ..Reader::LARGE_INPUT
+};
+
 /// The maximum time for a body to arrive. Until then it takes one of the places for concurrent requests.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 
@@ -74,7 +80,7 @@ pub(super) async fn large_json(
     let bytes = bytes(headers, body, REQUEST_BYTES_MAX).await?;
     let slot = match slot {
         Some(slot) => Some(slot),
-        None => match Reader::INPUT.value(&bytes) {
+        None => match SMALL_INPUT.value(&bytes) {
             Err(Unreadable::TooMany(_)) => take_slot().await,
             small => return Ok((small.map_err(unreadable)?, None)),
         },

@@ -104,28 +104,20 @@ pub(super) fn faults(json: &[u8], digits: Digits) -> Vec<Fault> {
     faults
 }
 
-/// Rewrites valid JSON so that each number that would lose digits is a string. Returns `None` if
-/// there is no such number.
-pub(super) fn quote_inexact(json: &[u8]) -> Option<Vec<u8>> {
+/// The numbers in JSON, each with its offset.
+pub(in crate::canonical) fn numbers(json: &[u8]) -> impl Iterator<Item = (usize, &str)> {
     let mut walk = Walk::new(json);
-    let (mut rewritten, mut copied) = (Vec::new(), 0);
-    while let Some(byte) = walk.ahead() {
-        match byte {
-            b'"' => {
-                walk.quoted();
-            }
-            b'-' | b'0'..=b'9' => {
-                let before = json.get(copied..walk.at)?;
-                let number = walk.number();
-                if !is_kept(number, Digits::Kept) {
-                    rewritten.extend([before, b"\"", number.as_bytes(), b"\""].concat());
-                    copied = walk.at;
+    std::iter::from_fn(move || {
+        loop {
+            match walk.ahead()? {
+                b'"' => {
+                    walk.quoted();
                 }
+                b'-' | b'0'..=b'9' => return Some((walk.at, walk.number())),
+                _ => walk.at += 1,
             }
-            _ => walk.at += 1,
         }
-    }
-    (copied > 0).then(|| [&rewritten, json.get(copied..).unwrap_or_default()].concat())
+    })
 }
 
 /// The line of the value at a JSON pointer. If there is no such value, the line of the nearest
@@ -317,7 +309,7 @@ fn quoted(number: &str) -> String {
 
 /// True if a number survives parsing unchanged. All 64-bit integers do.
 pub(super) fn is_kept(text: &str, digits: Digits) -> bool {
-    if text.parse::<i64>().is_ok() || text.parse::<u64>().is_ok() {
+    if digits != Digits::Kept || text.parse::<i64>().is_ok() || text.parse::<u64>().is_ok() {
         return true;
     }
     let Ok(read) = text.parse::<f64>() else {
@@ -331,15 +323,12 @@ pub(super) fn is_kept(text: &str, digits: Digits) -> bool {
     let is_shortest = || is_written(&ecmascript(read)) || is_written(&format!("{read:e}"));
     let count = written.digits.len();
     let is_spelt = || is_written(&format!("{read:.*e}", count.saturating_sub(1)));
-    match digits {
-        Digits::Nearest => true,
-        Digits::Kept | Digits::Quoted => is_shortest() || (count <= DIGITS_MAX && is_spelt()),
-    }
+    is_shortest() || (count <= DIGITS_MAX && is_spelt())
 }
 
 /// The value of a number without its sign, independent of its spelling.
 #[derive(PartialEq, Eq)]
-struct Decimal {
+pub(in crate::canonical) struct Decimal {
     /// Significant digits, without zeros at either end. Empty for zero.
     digits: String,
     /// The power of ten of the last digit.
@@ -347,8 +336,19 @@ struct Decimal {
 }
 
 impl Decimal {
+    /// The number of significant digits.
+    pub(in crate::canonical) const fn count(&self) -> usize {
+        self.digits.len()
+    }
+
+    /// A key that orders numbers by their absolute value.
+    pub(in crate::canonical) fn magnitude(&self) -> (bool, i64, &str) {
+        let count = i64::try_from(self.count()).unwrap_or(i64::MAX);
+        (count > 0, self.exponent.saturating_add(count), &self.digits)
+    }
+
     /// Returns `None` if the exponent is too large to be represented.
-    fn of(text: &str) -> Option<Self> {
+    pub(in crate::canonical) fn of(text: &str) -> Option<Self> {
         let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
         let digits = format!("{}{fraction}", whole.trim_start_matches('-'));
