@@ -122,7 +122,10 @@ pub fn find(value: &Value) -> Vec<Bound> {
 /// Finds bindings like [`find`], but understands only those of `forms`.
 pub fn find_in(forms: Forms, value: &Value) -> Vec<Bound> {
     let mut found = Vec::new();
-    collect(forms, value, "", &mut found);
+    // Building the pointers is most of the work, and large inputs rarely contain a binding.
+    if holds_reference(value) {
+        collect(forms, value, "", &mut found);
+    }
     found
 }
 
@@ -244,6 +247,9 @@ pub fn substitute(
     value: &Value,
     mut replace: impl FnMut(&str, &Binding) -> Option<Value>,
 ) -> Value {
+    if !holds_reference(value) {
+        return value.clone();
+    }
     rewrite(forms, value, "", &mut replace)
 }
 

@@ -31,6 +31,11 @@ const HYPHENS_MIN: usize = 3;
 /// worker may nest its output as it likes.
 const POINTER_CHARS_MAX: usize = 200;
 
+/// The shortest string that may be an encoded file, and the bytes that are searched at each of its ends.
+/// Megabytes of base64 take seconds to search, and would contain a phrase by chance.
+const ENCODED_BYTES_MIN: usize = 64 * 1024;
+const ENCODED_END_BYTES: usize = 4 * 1024;
+
 /// The signals of a text, each reported once. Hidden text is reported a second time if it contains
 /// a message that nobody can read.
 pub fn in_text(text: &str) -> Vec<Sighting> {
@@ -65,6 +70,7 @@ pub fn in_text(text: &str) -> Vec<Sighting> {
 /// contain something that only looks like a reference.
 pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
     let mut places = Places::default();
+    let mut harmless = BTreeSet::new();
     let mut found: BTreeMap<(TextSignal, bool), Vec<Sighting>> = BTreeMap::new();
     let mut look = |text: &str, places: &Places<'_>, at: usize| {
         for sighting in in_text(text) {
@@ -83,7 +89,10 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
     let mut rest = vec![(value, Some(planned), places.root())];
     while let Some((value, planned, at)) = rest.pop() {
         match value {
-            Value::String(text) => look(text, &places, at),
+            Value::String(text) => match ends_of_encoded(text) {
+                Some(ends) => ends.iter().for_each(|end| look(end, &places, at)),
+                None => look(text, &places, at),
+            },
             Value::Array(items) => {
                 // The last item on the stack is searched first.
                 for (index, item) in items.iter().enumerate().rev() {
@@ -98,7 +107,14 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
                 let members: BTreeMap<_, _> = members.iter().collect();
                 for (name, member) in members.into_iter().rev() {
                     let at = places.below(at, Step::Member(name));
-                    look(name, &places, at);
+                    // The rows of a table repeat the same few names.
+                    if !harmless.contains(name) {
+                        if in_text(name).is_empty() {
+                            harmless.insert(name);
+                        } else {
+                            look(name, &places, at);
+                        }
+                    }
                     rest.push((member, planned.and_then(|it| it.get(name)), at));
                 }
             }
@@ -106,6 +122,18 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
         }
     }
     found.into_values().flatten().collect()
+}
+
+/// Returns the beginning and the end of a long string in base64, which may be a `data:` URL.
+fn ends_of_encoded(text: &str) -> Option<[&str; 2]> {
+    if text.len() < ENCODED_BYTES_MIN {
+        return None;
+    }
+    let (start, rest) = text.split_at_checked(ENCODED_END_BYTES)?;
+    let (middle, end) = rest.split_at_checked(rest.len() - ENCODED_END_BYTES)?;
+    let is_base64 =
+        |byte| matches!(byte, b'A'..=b'Z' | b'a'..=b'z' | b'0'..=b'9' | b'+' | b'/' | b'-' | b'_');
+    middle.bytes().all(is_base64).then_some([start, end])
 }
 
 pub fn of(sightings: &[Sighting]) -> BTreeSet<TextSignal> {

@@ -2,12 +2,15 @@
 
 use std::{
     fs,
+    future::{pending, ready},
     sync::{Arc, Mutex},
+    thread,
 };
 
 use contracts::size::{INPUT_BYTES_MAX, RESULT_BYTES_MAX};
 use serde_json::{Value, json};
 use testkit::guest::Guest;
+use tokio::{runtime, sync::oneshot};
 use worker::{Call, Failure, Limits, Reply, Response, Worker};
 
 use crate::{asking::wait_until, world::World};
@@ -16,36 +19,45 @@ use crate::{asking::wait_until, world::World};
 /// extension of the protocol.
 struct Setup {
     world: World,
-    _plain: Guest,
     /// The last call that the plain worker received.
     received: Arc<Mutex<String>>,
+    /// Dropping it stops the workers.
+    _stop: oneshot::Sender<()>,
 }
 
 impl Setup {
     async fn new() -> Self {
         let world = World::up().await;
         let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
-        let url = context["natsUrl"].as_str().unwrap();
-        let password = world.file("secrets/worker.password");
-        let password = password.trim_end();
-        let kit = Worker::connect(url, "worker", password, Limits::default());
-        let kit = kit.await.unwrap();
-        tokio::spawn(async move {
-            let handler = async |call| respond(call);
-            (kit.serve_responses("demo", "kit", handler, std::future::pending())).await
-        });
-        let plain = Guest::connect(url, "worker", password, "_INBOX_worker").await;
+        let url = context["natsUrl"].as_str().unwrap().to_owned();
+        let password = world.file("secrets/worker.password").trim_end().to_owned();
         let received = Arc::<Mutex<String>>::default();
         let last = Arc::clone(&received);
-        let reply = move |_: &_, call: &[u8]| {
-            *last.lock().unwrap() = String::from_utf8_lossy(call).into_owned();
-            br#"{"output":{"id":"seven"}}"#.to_vec()
+        let (stop, stopped) = oneshot::channel();
+        let workers = async move {
+            let plain = Guest::connect(&url, "worker", &password, "_INBOX_worker").await;
+            let reply = move |_: &_, call: &[u8]| {
+                *last.lock().unwrap() = String::from_utf8_lossy(call).into_owned();
+                br#"{"output":{"id":"seven"}}"#.to_vec()
+            };
+            plain.answer("cp.skill.demo.plain", reply).await;
+            let kit = Worker::connect(&url, "worker", &password, Limits::default());
+            let kit = kit.await.unwrap();
+            let handler = |call| ready(respond(&call));
+            tokio::select! {
+                served = kit.serve_responses("demo", "kit", handler, pending()) => served.unwrap(),
+                _ = stopped => {}
+            }
         };
-        plain.answer("cp.skill.demo.plain", reply).await;
+        // Commands block the test's own thread.
+        thread::spawn(|| {
+            let runtime = runtime::Builder::new_current_thread().enable_all().build();
+            runtime.unwrap().block_on(workers);
+        });
         let setup = Self {
             world,
-            _plain: plain,
             received,
+            _stop: stop,
         };
         setup.install("kit");
         setup.install("plain");
@@ -122,7 +134,7 @@ impl Setup {
     }
 }
 
-fn respond(call: Call) -> Response {
+fn respond(call: &Call) -> Response {
     match call.action.as_str() {
         "deviate" => Response::succeeded(json!({ "id": u64::MAX })),
         "fail" => Response::from(Reply::Error(Failure::permanent(
@@ -139,7 +151,7 @@ const COMPLETED: &str = "execution.completed";
 const FAILED: &str = "execution.failed";
 const BLOCKED: &str = "execution.step.blocked";
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn arguments_and_results_pass_unchanged() {
     let setup = Setup::new().await;
     let world = &setup.world;
@@ -202,7 +214,7 @@ async fn arguments_and_results_pass_unchanged() {
     setup.replays();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn large_values_pass_in_chunks() {
     let setup = Setup::new().await;
     let world = &setup.world;
@@ -240,7 +252,7 @@ async fn large_values_pass_in_chunks() {
     setup.replays();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn long_decimals_and_the_order_of_fields_are_kept() {
     let setup = Setup::new().await;
     let world = &setup.world;
