@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::{
     http::{HttpAction, HttpApi, Parameter, Place},
-    mcp::{McpAction, McpServer, McpTools, Process},
+    mcp::{McpAction, McpMethod, McpServer, McpTools, Process},
     remote::{Auth, Basic, Remote},
 };
 

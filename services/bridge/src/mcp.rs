@@ -1,37 +1,45 @@
-//! The tools of an MCP server, as actions.
+//! The tools, prompts and resources of an MCP server, as actions.
 //!
-//! * [`link`]: the connection, which is made again when it is lost
-//! * [`outcome`]: what an answer, or its absence, says of the effect
+//! * [`link`]: the connection, which is opened again when it is lost
+//! * `endpoint`: how a server is started or reached; `http_client`: credentials and lost sessions over HTTP
+//! * `outcome`: what a response, or its absence, means for the effect
+//! * [`native`]: a result as the server sent it, for agents
 //! * [`import`]: the actions that a server's tools could be
 
+mod endpoint;
+mod http_client;
 pub mod import;
 pub mod link;
+pub mod native;
 mod outcome;
 
 use std::{collections::BTreeMap, time::Duration};
 
 use contracts::{canonical::Digest, ids::ActionName};
-use rmcp::model::{CallToolRequestParams, MetaObject, RequestMetaObject, Tool};
+use rmcp::model::{MetaObject, RequestMetaObject, Tool};
 use serde_json::{Value, json};
 use tokio::{
     sync::Mutex,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, timeout_at},
 };
-use worker::{Call, Failure, Reply};
+use worker::{Call, Failure, Progress, Reply, Response};
 
-use self::link::{Link, Reach};
-use crate::file::{McpAction, McpTools, Unusable};
+use self::{
+    endpoint::Endpoint,
+    link::{Link, OpenError},
+};
+use crate::file::{McpAction, McpMethod, McpTools, Unusable};
 
-/// The pause before another try to connect. It doubles each time.
-const AGAIN_AFTER_MIN: Duration = Duration::from_millis(250);
-const AGAIN_AFTER_MAX: Duration = Duration::from_secs(15);
+/// The pause before another attempt to connect. It doubles each time.
+const RECONNECT_MIN: Duration = Duration::from_millis(250);
+const RECONNECT_MAX: Duration = Duration::from_secs(15);
 
-/// The member of `_meta` with the idempotency key, for tools that can tell a repeated call.
+/// The field of `_meta` with the idempotency key, for tools that recognise a repeated call.
 const KEY: &str = "idempotencyKey";
 
-/// An MCP server, and the tools of it that are served.
+/// An MCP server, and its actions.
 pub struct Server {
-    reach: Reach,
+    endpoint: Endpoint,
     actions: BTreeMap<ActionName, McpAction>,
     link: Mutex<Option<Link>>,
 }
@@ -39,7 +47,7 @@ pub struct Server {
 impl Server {
     pub fn new(tools: McpTools) -> Result<Self, Unusable> {
         Ok(Self {
-            reach: Reach::new(&tools.server)?,
+            endpoint: Endpoint::new(&tools.server, tools.start_timeout_ms)?,
             actions: tools.actions,
             link: Mutex::new(None),
         })
@@ -47,13 +55,21 @@ impl Server {
 
     /// Waits until the server is reached for the first time, and warns of tools that have changed.
     pub async fn connected(&self) {
-        let link = self.link().await;
-        for (action, known) in &self.actions {
-            if link.digest_of(&known.tool).await.ok().flatten() != Some(known.digest) {
+        let mut pause = RECONNECT_MIN;
+        let link = loop {
+            if let Ok(link) = self.link().await {
+                break link;
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(RECONNECT_MAX);
+        };
+        for (action, known) in self.actions.iter().filter(|(_, it)| it.method.is_tool()) {
+            let listed = link.tool(&known.tool).await.ok().flatten();
+            if listed.is_none_or(|listed| Some(listed.digest) != known.digest) {
                 tracing::warn!(
                     %action,
                     tool = known.tool,
-                    "the tool is not what was signed, and will not be called: import it again"
+                    "the tool differs from the signed one and will not be called: import it again"
                 );
             }
         }
@@ -65,84 +81,143 @@ impl Server {
         }
     }
 
-    /// Calls the tool of an action, and tells the outcome within the time given.
-    pub async fn call(&self, call: &Call, within: Duration) -> Reply {
+    /// Sends the request of an action, and reports the outcome within the time given.
+    pub async fn call(&self, call: &Call, within: Duration, progress: &Progress) -> Response {
         let known = call.action.parse::<ActionName>().ok();
         let Some(known) = known.and_then(|action| self.actions.get(&action)) else {
             let message = format!("this bridge has no tool for `{}`", call.action);
-            return Reply::Error(Failure::permanent("NOT_SERVED", message));
+            return Reply::Error(Failure::permanent("NOT_SERVED", message)).into();
         };
         let until = Instant::now() + within;
-        let unreachable = || {
-            let message = "the MCP server was not reached in time";
-            Reply::Error(Failure::transient("TOOL_UNREACHABLE", message))
-        };
-        let Ok(link) = timeout(within, self.link()).await else {
-            return unreachable();
-        };
-        match timeout(until - Instant::now(), link.digest_of(&known.tool)).await {
-            Ok(Ok(Some(digest))) if digest == known.digest => {}
-            Ok(Ok(found)) => return Reply::Error(changed(&known.tool, found.is_some())),
-            Ok(Err(_)) | Err(_) => return unreachable(),
+        let mut response = self.send(known, call, until, progress).await;
+        if let Reply::Error(failure) = &mut response.reply {
+            // Nobody needs to find out whether a read happened.
+            failure.may_have_been_done &= !known.reads_only;
+            failure.message = self.endpoint.redact(&failure.message);
         }
-        let answered = timeout(until - Instant::now(), link.call(request(known, call))).await;
-        outcome::of(answered.ok(), known.reads_only)
+        response
     }
 
-    /// The connection. It is made anew where it was lost, however long that takes.
-    async fn link(&self) -> Link {
-        let mut known = self.link.lock().await;
-        if let Some(link) = known.as_ref().filter(|link| link.is_open()) {
-            return link.clone();
-        }
-        let mut pause = AGAIN_AFTER_MIN;
+    async fn send(
+        &self,
+        known: &McpAction,
+        call: &Call,
+        until: Instant,
+        progress: &Progress,
+    ) -> Response {
+        let mut may_resend = true;
         loop {
-            match Link::open(&self.reach).await {
-                Ok(link) => {
-                    *known = Some(link.clone());
-                    return link;
-                }
-                Err(error) => {
-                    tracing::warn!(server = %self.reach, %error, "the MCP server is not reached");
+            let (link, has_output_schema) = match self.prepare(known, until).await {
+                Ok(prepared) => prepared,
+                Err(failure) => return Reply::Error(failure).into(),
+            };
+            let secrets = self.endpoint.secrets();
+            let arguments = call.inputs.as_object().cloned().unwrap_or_default();
+            let result = if known.method == McpMethod::CallTool {
+                let report = |done, total, message: Option<String>| {
+                    let message = message.map(|message| secrets.mask(&message));
+                    progress.report(call, done, total, message)
+                };
+                let called = link.call_tool(&known.tool, arguments, meta(call), until, report);
+                called.await
+            } else {
+                link.read(known.method, &known.tool, arguments, until).await
+            };
+            // The server rejected the request without handling it, so a new session may send it again.
+            if result.as_ref().is_err_and(http_client::is_session_lost) && may_resend {
+                may_resend = false;
+                continue;
+            }
+            return outcome::of(result, known, has_output_schema, secrets);
+        }
+    }
+
+    /// Connects, and checks that the tool is the signed one. Also returns whether it has an output schema.
+    /// A server that is away gets its start timeout to come back.
+    async fn prepare(&self, known: &McpAction, until: Instant) -> Result<(Link, bool), Failure> {
+        let until = until.min(Instant::now() + self.endpoint.start_timeout);
+        let mut cause = "it did not respond in time".to_owned();
+        let mut pause = Duration::ZERO;
+        let attempts = async {
+            loop {
+                sleep(pause).await;
+                pause = (pause * 2).clamp(RECONNECT_MIN, RECONNECT_MAX);
+                let link = match self.link().await {
+                    Ok(link) if known.method.is_tool() => link,
+                    Ok(link) => return Ok((link, false)),
+                    Err(OpenError::Credentials(failure)) if !failure.retryable => {
+                        return Err(failure);
+                    }
+                    Err(error) => {
+                        cause = error.to_string();
+                        continue;
+                    }
+                };
+                match link.tool(&known.tool).await {
+                    Ok(Some(tool)) if Some(tool.digest) == known.digest => {
+                        return Ok((link, tool.has_output_schema));
+                    }
+                    Ok(found) => return Err(changed(&known.tool, found.is_some())),
+                    Err(error) => {
+                        cause = format!("it does not list its tools: {error}");
+                        link.abandon();
+                    }
                 }
             }
-            sleep(pause).await;
-            pause = (pause * 2).min(AGAIN_AFTER_MAX);
+        };
+        let prepared = timeout_at(until, attempts).await;
+        prepared.unwrap_or_else(|_| {
+            let message = format!("cannot reach the MCP server: {cause}");
+            Err(Failure::transient("TOOL_UNREACHABLE", message))
+        })
+    }
+
+    /// The connection. It is opened again if it was lost, or if the secrets of a child process have changed.
+    async fn link(&self) -> Result<Link, OpenError> {
+        let mut current = self.link.lock().await;
+        if let Some(link) = current
+            .as_ref()
+            .filter(|link| link.is_usable(&self.endpoint))
+        {
+            return Ok(link.clone());
         }
+        if let Some(lost) = current.take() {
+            lost.close().await;
+        }
+        let link = Link::open(&self.endpoint).await.inspect_err(|error| {
+            tracing::warn!(server = %self.endpoint, %error, "cannot reach the MCP server");
+        })?;
+        Ok(current.insert(link).clone())
     }
 }
 
-fn request(known: &McpAction, call: &Call) -> CallToolRequestParams {
+fn meta(call: &Call) -> RequestMetaObject {
     let mut meta = MetaObject::new();
-    meta.0.insert(KEY.to_owned(), json!(call.idempotency_key));
+    meta.0
+        .insert(KEY.to_owned(), Value::from(call.idempotency_key.as_str()));
     if let Some(traceparent) = &call.traceparent {
         meta.set_traceparent(traceparent);
     }
     if let Some(tracestate) = &call.tracestate {
         meta.set_tracestate(tracestate);
     }
-    let mut request = CallToolRequestParams::new(known.tool.clone());
-    request.meta = Some(RequestMetaObject(meta));
-    if let Value::Object(inputs) = &call.inputs {
-        request = request.with_arguments(inputs.clone());
-    }
-    request
+    RequestMetaObject(meta)
 }
 
-fn changed(tool: &str, is_there: bool) -> Failure {
-    let what = if is_there {
-        "is not what was signed"
+fn changed(tool: &str, is_listed: bool) -> Failure {
+    let what = if is_listed {
+        "differs from the signed one"
     } else {
-        "is gone from its server"
+        "is no longer on its server"
     };
     let message = format!(
-        "the tool `{tool}` {what}: `controlplane skill import mcp` describes the present ones, to look \
-         through and to sign again"
+        "the tool `{tool}` {what}: run `controlplane skill import mcp` again, then review and install the \
+         new version"
     );
     Failure::permanent("TOOL_CHANGED", message)
 }
 
-/// The digest of everything that says what a tool does. `None` if it holds a number that has no exact
+/// The digest of everything that describes what a tool does. `None` if it has a number without an exact
 /// form.
 pub fn digest(tool: &Tool) -> Option<Digest> {
     Digest::of_json(&json!({

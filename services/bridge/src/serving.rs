@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use contracts::ids::{SkillKey, SkillVersion};
 use futures::future::try_join_all;
 use tokio_util::sync::CancellationToken;
-use worker::{Call, Failure, Reply, ServeError, Worker};
+use worker::{Call, Failure, Progress, Reply, Response, ServeError, Worker};
 
 use crate::{
     file::{BridgeFile, BridgedSkill, Tools, Unusable},
@@ -84,10 +84,11 @@ impl Bridge {
                     }
                 }
                 let served = Arc::new(served);
-                let handler = move |call| answer(Arc::clone(&served), call);
+                let progress = worker.progress(workspace, &entry_point);
+                let handler = move |call| answer(Arc::clone(&served), call, progress.clone());
                 let stopped = stop.cancelled();
                 worker
-                    .serve_replies(workspace, &entry_point, handler, stopped)
+                    .serve_responses(workspace, &entry_point, handler, stopped)
                     .await
             });
         let ended = try_join_all(served).await;
@@ -100,7 +101,7 @@ impl Bridge {
     }
 }
 
-async fn answer(by_version: Arc<Served>, call: Call) -> Reply {
+async fn answer(by_version: Arc<Served>, call: Call, progress: Progress) -> Response {
     let named = |(key, version): &&(SkillKey, SkillVersion)| {
         key.as_str() == call.skill && version.as_str() == call.version
     };
@@ -113,11 +114,11 @@ async fn answer(by_version: Arc<Served>, call: Call) -> Reply {
             "this bridge does not serve `{}@{}`: add that version to its file",
             call.skill, call.version
         );
-        return Reply::Error(Failure::permanent("NOT_SERVED", message));
+        return Reply::Error(Failure::permanent("NOT_SERVED", message)).into();
     };
     let within = call.time_left().unwrap_or_default().saturating_sub(MARGIN);
     match tool.as_ref() {
-        Tool::Mcp(server) => server.call(&call, within).await,
-        Tool::Http(api) => api.call(&call, within).await,
+        Tool::Mcp(server) => server.call(&call, within, &progress).await,
+        Tool::Http(api) => api.call(&call, within).await.into(),
     }
 }

@@ -21,6 +21,8 @@ mod mcp;
 mod remote;
 #[path = "bridge_it/served.rs"]
 mod served;
+#[path = "bridge_it/sessions.rs"]
+mod sessions;
 #[path = "bridge_it/steps.rs"]
 mod steps;
 /// The control plane of the command's own tests.

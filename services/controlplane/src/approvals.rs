@@ -108,13 +108,18 @@ fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
     lines.join("\n")
 }
 
-/// The money that a step moves, and earlier steps with the same action and the same inputs.
+/// The money that a step moves, a disconnected caller, and earlier steps with the same action and inputs.
 pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<String> {
     let amount = item.amount.as_ref().map(money);
     let mut lines: Vec<String> = amount
         .map(|amount| screen.told("amount", &amount))
         .into_iter()
         .collect();
+    if let Some(at) = item.caller_disconnected_at {
+        let ago = ago(at, now);
+        let text = format!("disconnected {ago} ago and may never see the result");
+        lines.push(screen.told("caller", &text));
+    }
     let Some(alike) = &item.alike else {
         return lines;
     };

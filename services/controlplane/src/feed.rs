@@ -4,7 +4,12 @@
 use std::{collections::VecDeque, time::Duration};
 
 use contracts::{
-    canonical::decimal, event::EventName, ids::ExecutionId, position::Positions, time::Timestamp,
+    canonical::decimal,
+    event::EventName,
+    ids::ExecutionId,
+    position::Positions,
+    progress::{SSE_EVENT, StepProgress},
+    time::Timestamp,
 };
 use reqwest::StatusCode;
 use serde::{Deserialize, Serialize};
@@ -61,9 +66,18 @@ impl CloudEvent {
         match self.known() {
             Some(EventName::ExecutionCompleted | EventName::ExecutionFailed) => true,
             Some(EventName::PlanRejected) => self.data.get("final") == Some(&Value::Bool(true)),
+            Some(EventName::CallerReported) => self.text("state") == Some("collected"),
             Some(_) | None => false,
         }
     }
+}
+
+/// A message of a feed.
+#[derive(Debug, Clone)]
+pub enum Item {
+    Event(CloudEvent),
+    /// Only in a feed from [`Feed::with_progress`].
+    Progress(StepProgress),
 }
 
 /// The degree to which the last event is final.
@@ -84,7 +98,7 @@ pub struct Feed<'a> {
     reopened_max: Option<u32>,
     response: Option<reqwest::Response>,
     unread: Vec<u8>,
-    ready: VecDeque<CloudEvent>,
+    ready: VecDeque<Item>,
     last: Option<String>,
     reopened: u32,
     /// True once the feed has been open. The server was there a moment ago then, so a failure may
@@ -100,6 +114,12 @@ impl<'a> Feed<'a> {
     /// The events of an execution, until it ends.
     pub fn of(api: &'a Api, execution: ExecutionId) -> Self {
         let path = format!("/v1/executions/{execution}/events");
+        Self::at(api, path, Some(REOPENED_MAX))
+    }
+
+    /// The events of an execution and the progress of its steps, until it ends.
+    pub fn with_progress(api: &'a Api, execution: ExecutionId) -> Self {
+        let path = format!("/v1/executions/{execution}/events?progress=true");
         Self::at(api, path, Some(REOPENED_MAX))
     }
 
@@ -132,7 +152,21 @@ impl<'a> Feed<'a> {
     /// Waits for the next event. Returns `None` after the event that ends the execution.
     pub async fn next(&mut self) -> Result<Option<CloudEvent>, Failure> {
         loop {
-            if let Some(event) = self.ready.pop_front() {
+            match self.next_item().await? {
+                Some(Item::Event(event)) => return Ok(Some(event)),
+                Some(Item::Progress(_)) => {}
+                None => return Ok(None),
+            }
+        }
+    }
+
+    /// Waits for the next event or progress report.
+    pub async fn next_item(&mut self) -> Result<Option<Item>, Failure> {
+        loop {
+            if let Some(item) = self.ready.pop_front() {
+                let Item::Event(event) = &item else {
+                    return Ok(Some(item));
+                };
                 self.end = if self.reopened_max.is_none() || !event.is_end() {
                     End::No
                 } else if event.known() == Some(EventName::ExecutionCompleted) {
@@ -141,7 +175,7 @@ impl<'a> Feed<'a> {
                     End::Perhaps
                 };
                 self.reopened = 0;
-                return Ok(Some(event));
+                return Ok(Some(item));
             }
             match self.end {
                 End::No => {}
@@ -243,14 +277,16 @@ fn passes(failure: &Failure) -> bool {
 
 /// Parses a block into its id and its event. A block without an event may still have an id, which
 /// is the reader's position.
-fn parse(block: &str) -> Result<(Option<String>, Option<CloudEvent>), Failure> {
+fn parse(block: &str) -> Result<(Option<String>, Option<Item>), Failure> {
     let mut id = None;
+    let mut is_progress = false;
     let mut data = String::new();
     for line in block.lines() {
         let (field, value) = line.split_once(':').unwrap_or((line, ""));
         let value = value.strip_prefix(' ').unwrap_or(value);
         match field {
             "id" => id = Some(value.to_owned()),
+            "event" => is_progress = value == SSE_EVENT,
             "data" => {
                 if !data.is_empty() {
                     data.push('\n');
@@ -264,9 +300,13 @@ fn parse(block: &str) -> Result<(Option<String>, Option<CloudEvent>), Failure> {
     if data.is_empty() {
         return Ok((id, None));
     }
-    let event = serde_json::from_slice(&decimal::tag(data.as_bytes()))
-        .map_err(|error| unreadable(&error.to_string()))?;
-    Ok((id, Some(event)))
+    let item = if is_progress {
+        serde_json::from_str(&data).map(Item::Progress)
+    } else {
+        serde_json::from_slice(&decimal::tag(data.as_bytes())).map(Item::Event)
+    };
+    let item = item.map_err(|error| unreadable(&error.to_string()))?;
+    Ok((id, Some(item)))
 }
 
 fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {

@@ -1,46 +1,45 @@
-//! `mcp`: lets agents call what is installed, over the Model Context Protocol. Every call is an intent
-//! with a plan of one step, so policy decides on it, people approve it where they must, and it is on the
-//! record.
+//! `mcp`: lets agents call installed actions over the Model Context Protocol. Every call is an intent with
+//! a one-step plan, so policy evaluates it, approvers vote where required, and the log records it.
 //!
-//! * [`tools`]: installed actions as tools
-//! * [`call`]: a call, from the intent to its outcome
-//! * [`plans`]: tools for whole plans
+//! * [`handler`]: the requests of the protocol
+//! * [`catalogue`]: installed actions and their names; [`tools`] and [`schema`]: how they are listed
+//! * [`call`]: a call, from the intent to its outcome; [`result`]: the response to it
+//! * [`plans`]: the built-in tools
+//! * [`resources`]: resources and prompts of attached servers
+//! * [`requests`]: cancelled requests and closed sessions
 //! * [`door`]: the server over HTTP, where each caller has a token
 //!
-//! The server keeps nothing. A task of the protocol is an execution, so any process can answer for it.
-//! Deliberately absent: a tool that votes. An agent never approves.
+//! Results do not depend on the server's memory, so any replica can serve any request. Deliberately absent:
+//! a tool that votes. An agent never approves.
 
 pub mod call;
+pub mod catalogue;
 pub mod door;
+pub mod handler;
 pub mod plans;
+pub mod requests;
+pub mod resources;
+pub mod result;
+pub mod schema;
 pub mod tools;
 
-use std::{net::SocketAddr, path::PathBuf};
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use edge::config::names;
-use rmcp::{
-    ErrorData, RoleServer, ServerHandler, ServiceExt as _,
-    model::{
-        CallToolRequestParams, CallToolResponse, CancelTaskParams, GetTaskParams, GetTaskResult,
-        Implementation, ListToolsResult, PaginatedRequestParams, ServerCapabilities, ServerConfig,
-    },
-    service::RequestContext,
-};
+use rmcp::ServiceExt as _;
 
-use self::{call::Asked, door::Place};
+use self::{
+    call::{WAIT_S_DEFAULT, WAIT_S_MAX},
+    door::Place,
+    handler::{Agents, Transport},
+    requests::{Requests, SessionKey},
+};
 use crate::{
     api::{Api, Bare, encrypted_client},
     failure::Failure,
     session::Global,
     up::{Encryption, Stop, args::listen},
 };
-
-/// What a model should know before it calls anything.
-const INSTRUCTIONS: &str = "Every tool call is judged by policy before it has an effect. Some run at once, \
-    some wait until a person approves them, and some are refused with the reason. A call that waits returns \
-    an execution id: ask for its outcome with `get_execution`, and do not call the tool again. Calls of a \
-    tool that changes something count as one while their arguments are the same. Use `submit_plan` for \
-    several steps that belong together, so that people decide on the whole.";
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -65,9 +64,19 @@ pub struct Args {
     /// An identity provider whose tokens are taken; may be repeated
     #[arg(long, value_name = "URL", requires = "listen")]
     identity_provider: Vec<String>,
+    /// How long a call waits for an approval before it responds that it is pending; keep it below the
+    /// client's timeout
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        default_value_t = WAIT_S_DEFAULT,
+        value_parser = clap::value_parser!(u64).range(..=WAIT_S_MAX)
+    )]
+    wait: u64,
 }
 
 pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let wait = Duration::from_secs(args.wait);
     if let Some(listen) = args.listen {
         let tls = args.encryption.load(Some(listen))?;
         let (bare, url) = if let Some(url) = args.url {
@@ -80,7 +89,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         };
         let stop = Stop::on_signals()?;
         let public = args.public_url.unwrap_or(url);
-        let door = door::Door::new(bare, &public, args.identity_provider)?;
+        let door = door::Door::new(bare, &public, args.identity_provider)?.with_wait(wait);
         let place = Place {
             listen,
             tls,
@@ -89,90 +98,19 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         return door::serve(door, place, global.screen(), stop.asked()).await;
     }
     let session = global.session("submitter")?;
-    let agents = Agents::new(Some(session.api));
+    let (api, requests) = (session.api, Arc::new(Requests::default()));
+    let agents = Agents {
+        transport: Transport::Stdio(api.clone()),
+        console_url: api.page(""),
+        wait,
+        requests: Arc::clone(&requests),
+    };
     let served = Box::pin(agents.serve(rmcp::transport::stdio())).await;
     let served = served.map_err(|error| {
         Failure::Unsuccessful(format!("the client does not speak MCP: {error}"))
     })?;
-    served.waiting().await.map_err(anyhow::Error::new)?;
+    let ended = served.waiting().await;
+    requests.close(&api, &SessionKey::new(&api, "")).await;
+    ended.map_err(anyhow::Error::new)?;
     Ok(())
-}
-
-/// The server's side of the protocol.
-#[derive(Clone)]
-pub struct Agents {
-    /// Whoever asks over standard input. Over HTTP, each request says for itself.
-    own: Option<Api>,
-}
-
-impl Agents {
-    pub fn new(own: Option<Api>) -> Self {
-        Self { own }
-    }
-
-    fn asked(&self, context: RequestContext<RoleServer>) -> Result<Asked, ErrorData> {
-        let parts = context.extensions.get::<axum::http::request::Parts>();
-        let caller = parts.and_then(|parts| parts.extensions.get::<Api>());
-        let api = caller.or(self.own.as_ref()).cloned();
-        let api =
-            api.ok_or_else(|| ErrorData::invalid_request("nobody is named as the caller", None))?;
-        Ok(Asked { api, context })
-    }
-}
-
-impl ServerHandler for Agents {
-    fn get_info(&self) -> ServerConfig {
-        let capabilities = ServerCapabilities::builder().enable_tools().enable_tasks();
-        let name = Implementation::new("control-plane", env!("CARGO_PKG_VERSION"));
-        ServerConfig::new(capabilities.build())
-            .with_server_info(name)
-            .with_instructions(INSTRUCTIONS)
-    }
-
-    async fn list_tools(
-        &self,
-        page: Option<PaginatedRequestParams>,
-        context: RequestContext<RoleServer>,
-    ) -> Result<ListToolsResult, ErrorData> {
-        let asked = self.asked(context)?;
-        tools::list(&asked.api, page.and_then(|page| page.cursor)).await
-    }
-
-    async fn call_tool(
-        &self,
-        request: CallToolRequestParams,
-        context: RequestContext<RoleServer>,
-    ) -> Result<CallToolResponse, ErrorData> {
-        let asked = self.asked(context)?;
-        let arguments = request.arguments.unwrap_or_default();
-        if let Some(answer) = plans::call(&asked, &request.name, &arguments).await {
-            return answer;
-        }
-        match tools::find(&asked.api, &request.name).await? {
-            Some(action) => asked.action(&action, arguments).await,
-            None => Err(ErrorData::invalid_params(
-                format!(
-                    "no installed action is the tool `{}`: list the tools again",
-                    request.name
-                ),
-                None,
-            )),
-        }
-    }
-
-    async fn get_task(
-        &self,
-        request: GetTaskParams,
-        context: RequestContext<RoleServer>,
-    ) -> Result<GetTaskResult, ErrorData> {
-        self.asked(context)?.task(&request.task_id).await
-    }
-
-    async fn cancel_task(
-        &self,
-        request: CancelTaskParams,
-        context: RequestContext<RoleServer>,
-    ) -> Result<(), ErrorData> {
-        self.asked(context)?.cancel(&request.task_id).await
-    }
 }

@@ -61,7 +61,14 @@ pub enum Command {
     /// Tell everything that an installation would find; nothing is recorded
     Verify(Signed),
     /// Install a skill from its signed manifest
-    Install(Signed),
+    Install {
+        #[command(flatten)]
+        signed: Signed,
+        /// Allow a lower effect or risk than an installed version has, and record this reason; outside
+        /// development, a second administrator must run the same command
+        #[arg(long, value_name = "REASON")]
+        lower: Option<String>,
+    },
     /// List the skills of the workspace
     List {
         /// The disabled ones too
@@ -125,12 +132,12 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         } => signing::sign(global, &manifest, key, out.as_deref(), expires),
         Command::Import(command) => import::run(command, global).await,
         Command::Verify(signed) => verify(global, &signed).await,
-        Command::Install(signed) => {
+        Command::Install { signed, lower } => {
             let session = global.session("admin")?;
             let (manifest, digest) = signed.read()?;
             let Review { warnings, .. } = review::review(&manifest);
             remark(session.screen, "warning", &warnings);
-            let output = install(&session.api, manifest, digest).await?;
+            let output = request_install(&session.api, manifest, digest, lower).await?;
             let screen = session.screen;
             screen.answer(&output, || {
                 format!(
@@ -241,6 +248,15 @@ pub async fn install(
     manifest: SkillManifest,
     artifact_digest: String,
 ) -> Result<InstallOutput, Failure> {
+    request_install(api, manifest, artifact_digest, None).await
+}
+
+async fn request_install(
+    api: &Api,
+    manifest: SkillManifest,
+    artifact_digest: String,
+    lowering_reason: Option<String>,
+) -> Result<InstallOutput, Failure> {
     let (skill_key, version) = named(&manifest)?;
     let input = InstallInput {
         skill_key,
@@ -248,6 +264,7 @@ pub async fn install(
         artifact_digest,
         manifest,
         metadata: None,
+        lowering_reason,
     };
     api.ask(OperationName::SkillInstall, &input).await
 }

@@ -7,6 +7,12 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "controlplane_it/agent.rs"]
+mod agent;
+#[path = "controlplane_it/agent_calls.rs"]
+mod agent_calls;
+#[path = "controlplane_it/agent_listing.rs"]
+mod agent_listing;
 #[path = "controlplane_it/asking.rs"]
 mod asking;
 #[path = "controlplane_it/benching.rs"]

@@ -31,7 +31,7 @@ use crate::{
     Intake,
     answer::{created, done, path_of},
     call::Call,
-    correct, event, execution, hold, incident, intent, many, message, notice, plan, policy,
+    correct, event, execution, hold, incident, intent, many, message, notice, plan, policy, repeat,
     resolve, run, schedule, size, skill, step,
 };
 
@@ -147,6 +147,7 @@ async fn carry_out(
         })
 }
 
+#[expect(clippy::too_many_lines, reason = "one table, a row per operation")]
 async fn command(
     call: &Call<'_>,
     operation: OperationName,
@@ -191,6 +192,9 @@ async fn command(
         }
         OperationName::ExecutionComment => {
             done(message::comment(call, parse(operation, input)?).await)
+        }
+        OperationName::ExecutionCallerReport => {
+            done(repeat::report(call, parse(operation, input)?).await)
         }
         OperationName::ExecutionResolve => {
             done(resolve::resolve(call, parse(operation, input)?).await)

@@ -174,8 +174,7 @@ impl Intake {
         &self,
         aggregate: &AggregateId,
     ) -> Result<History<A>, Problem> {
-        let exists = self.journal().exists(aggregate).await;
-        if !exists.map_err(|error| self.refuse(&error.into()))? {
+        if !self.exists(aggregate).await? {
             return Ok(History::empty(&self.host));
         }
         let history = self.load(aggregate, Read::Confirmed).await?;
@@ -185,6 +184,12 @@ impl Intake {
             return Err(refusal::unread(aggregate));
         }
         Ok(history)
+    }
+
+    /// Returns whether the aggregate has any event, as confirmed by the leaders.
+    pub async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Problem> {
+        let exists = self.journal().exists(aggregate).await;
+        exists.map_err(|error| self.refuse(&error.into()))
     }
 
     /// Brings a history up to the head that the leader has.

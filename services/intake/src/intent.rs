@@ -23,7 +23,7 @@ use telemetry::{
     trace::{self, span},
 };
 
-use crate::{call::Call, history::History, refusal::Rejected};
+use crate::{call::Call, history::History, refusal::Rejected, repeat};
 
 /// The longest idempotency key. Two UUIDs and a name fit, but a body does not.
 const KEY_CHARS_MAX: usize = 255;
@@ -63,15 +63,6 @@ pub(crate) async fn submit(
         let message = format!("at most {TEXT_BYTES_MAX} bytes");
         return Err(one_finding("/text", INVALID_VALUE, message));
     }
-    let id = match once {
-        Some(once) => intake::keyed_id(workspace, once.door, once.sender, once.key),
-        None => call.intake.host.ambient.execution_id(),
-    };
-    logging::is_about(&id.to_string());
-    let traceparent = traceparent(call, input.trace_id.as_deref(), id);
-    if call.traceparent().is_none() {
-        logging::belongs_to(Some(&traceparent));
-    }
     let submission = Submission {
         actor,
         channel_key: input.channel_key,
@@ -83,6 +74,35 @@ pub(crate) async fn submit(
         deadline_at: input.deadline_at,
         schedule: None,
     };
+    let trace_id = input.trace_id.as_deref();
+    match (once, input.join) {
+        (Some(once), _) => {
+            let id = intake::keyed_id(workspace, once.door, once.sender, once.key);
+            store(call, id, &submission, trace_id, true).await
+        }
+        (None, Some(join)) => repeat::submit(call, &submission, trace_id, join).await,
+        (None, None) => {
+            let id = call.intake.host.ambient.execution_id();
+            store(call, id, &submission, trace_id, false).await
+        }
+    }
+}
+
+/// Stores the intent as execution `id`. If the id `is_derived` from the request, the execution may exist
+/// already.
+pub(crate) async fn store(
+    call: &Call<'_>,
+    id: ExecutionId,
+    submission: &Submission,
+    trace_id: Option<&str>,
+    is_derived: bool,
+) -> Result<Submitted, Problem> {
+    let workspace = &call.principal.workspace;
+    logging::is_about(&id.to_string());
+    let traceparent = traceparent(call, trace_id, id);
+    if call.traceparent().is_none() {
+        logging::belongs_to(Some(&traceparent));
+    }
     call.intake
         .backlog
         .admit(call.intake.host.journal.as_ref())
@@ -91,19 +111,20 @@ pub(crate) async fn submit(
     // The event is almost always the first one, so nothing is read. If it is not, the append fails.
     // Only a submission with a key can meet an existing execution. The log's guard may miss such an
     // execution, so its existence is checked first.
-    let guess: History<Execution> = match once {
-        Some(_) => call.intake.load_if_there(&aggregate).await?,
-        None => History::empty(&call.intake.host),
+    let guess: History<Execution> = if is_derived {
+        call.intake.load_if_there(&aggregate).await?
+    } else {
+        History::empty(&call.intake.host)
     };
     // Two processes may create the same event under one key in the same millisecond. Each would
     // take the stored event for its own, and both would say that they began the execution. The id
     // of the process keeps the two events apart.
-    let process = once.map(|_| EventId::of(call.intake.host.incarnation.uuid()));
+    let process = is_derived.then(|| EventId::of(call.intake.host.incarnation.uuid()));
     let by = (Some(traceparent.as_str()), process);
     let done = call
         .carry_out_on(guess, &aggregate, by, |history, now| {
             let events =
-                intake::submit(history.state(), id, &submission, now).map_err(Rejected::problem)?;
+                intake::submit(history.state(), id, submission, now).map_err(Rejected::problem)?;
             match submission.deadline_at {
                 // An intent that was accepted in time stays accepted when it is sent again later.
                 Some(deadline) if !events.is_empty() && deadline <= now => Err(one_finding(
@@ -115,17 +136,26 @@ pub(crate) async fn submit(
             }
         })
         .await?;
-    let known = intake::existing(done.history.state(), id).map_err(Rejected::problem)?;
     Ok(Submitted {
-        output: SubmitOutput {
-            execution_id: id,
-            intent_id: known.intent.intent_id,
-            status: known.status(),
-            received_at: known.intent.received_at,
-            position: Some(done.history.position()),
-        },
+        output: output(&done.history, id)?,
         is_new: done.appended,
         began: (done.appended && call.traceparent().is_none()).then_some(traceparent),
+    })
+}
+
+/// The response to the submission that began this history.
+pub(crate) fn output(
+    history: &History<Execution>,
+    id: ExecutionId,
+) -> Result<SubmitOutput, Problem> {
+    let known = intake::existing(history.state(), id).map_err(Rejected::problem)?;
+    Ok(SubmitOutput {
+        execution_id: id,
+        intent_id: known.intent.intent_id,
+        status: known.status(),
+        received_at: known.intent.received_at,
+        joined: None,
+        position: Some(history.position()),
     })
 }
 

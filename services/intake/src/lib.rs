@@ -45,6 +45,7 @@ mod plan;
 mod policy;
 mod queue;
 mod refusal;
+mod repeat;
 mod resolve;
 mod run;
 mod schedule;
@@ -138,6 +139,7 @@ struct Intake {
     waits: Semaphore,
     backlog: Backlog,
     queue: Queue,
+    repetitions: repeat::Repetitions,
 }
 
 impl Intake {
@@ -150,6 +152,7 @@ impl Intake {
         Arc::new(Self {
             backlog,
             queue: Queue::default(),
+            repetitions: repeat::Repetitions::default(),
             host,
             door,
             outcome_within,

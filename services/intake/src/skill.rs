@@ -11,7 +11,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::skill::{self, Install, InstallOutcome, Installation, Skill, Standing};
-use edge::http::input::{invalid, review};
+use edge::http::input::{INVALID_VALUE, invalid, one_finding, review};
 
 use crate::{
     call::Call,
@@ -20,16 +20,25 @@ use crate::{
     refusal::{Rejected, finding},
 };
 
+const REASON_CHARS_MAX: usize = 2000;
+
 pub(crate) async fn install(
     call: &Call<'_>,
     input: InstallInput,
 ) -> Result<InstallOutput, Problem> {
     let aggregate = AggregateId::skill(call.principal.workspace.clone(), &input.skill_key);
+    if let Some(reason) = &input.lowering_reason
+        && !(1..=REASON_CHARS_MAX).contains(&reason.trim().chars().count())
+    {
+        let message = format!("use 1 to {REASON_CHARS_MAX} characters");
+        return Err(one_finding("/loweringReason", INVALID_VALUE, message));
+    }
     let install = Install {
         key: input.skill_key,
         version: input.version,
         artifact_digest: input.artifact_digest,
         manifest: input.manifest,
+        lowering_reason: input.lowering_reason,
         by: call.actor().clone(),
     };
     let faulty = faulty(&install.manifest).await?;

@@ -226,10 +226,12 @@ async fn live(
     let after = asked.after(headers);
     match name {
         FeedName::Execution => {
+            let progress = asked.flag("progress");
             asked.end()?;
             let ids = ids.map_err(|error| unreadable_path(&error))?;
             let id = execution_id(&ids)?;
-            let watched = feed::execution::watch(api, principal, id, after, headers).await;
+            let watched =
+                feed::execution::watch(api, principal, id, after, progress, headers).await;
             watched.map_err(|refused| named_in(refused, Some(id)))
         }
         FeedName::Workspace => {
@@ -319,6 +321,7 @@ async fn answer(
         | OperationName::ExecutionCorrect
         | OperationName::ExecutionSignal
         | OperationName::ExecutionComment
+        | OperationName::ExecutionCallerReport
         | OperationName::ExecutionResolve
         | OperationName::ExecutionAbort
         | OperationName::ExecutionShutdown

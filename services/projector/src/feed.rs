@@ -10,6 +10,7 @@
 //! * [`parameters`]: the parameters of a feed, and the position where a reader resumes
 //! * [`credential`]: the check that a reader may read on
 //! * [`places`]: the limits on feeds at once, and on feeds that read stored events
+//! * [`progress`]: progress reports of workers, which are not events
 //! * [`page`]: a page of stored events while it is sent to its reader
 
 use std::{sync::Arc, time::Duration};
@@ -36,6 +37,7 @@ pub mod execution;
 pub mod page;
 pub mod parameters;
 pub mod places;
+pub mod progress;
 pub mod watch;
 pub mod workspace;
 
@@ -62,6 +64,7 @@ const HANDED_ON_EVENTS: usize = 512;
 #[derive(Default)]
 pub struct Feeds {
     pub watches: Watches,
+    pub progress: progress::ProgressReports,
     places: Arc<Places>,
 }
 

@@ -92,6 +92,10 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let archiving = archiver::run(Arc::clone(&host), archiver_options, positions.clone());
     let streams = host.journal.streams();
     let door = Door::new(principals, Limits::default(), Arc::clone(&host.ambient));
+    let progress = {
+        let (feeds, host) = (Arc::clone(&feeds), Arc::clone(&host));
+        async move { feeds.progress.receive(&host).await }
+    };
     let api = Api {
         door: Arc::clone(&door),
         host: Arc::clone(&host),
@@ -112,7 +116,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
         routes: routes.merge(for_browsers),
         task: tokio::spawn(async move {
             let archiving = async {
-                archiving.await;
+                tokio::join!(archiving, progress);
                 Ok(())
             };
             tokio::try_join!(projection.run(), over_nats, archiving)?;

@@ -213,6 +213,7 @@ events! {
     StepReopened(intake::StepReopened) = "execution.step.reopened", Execution, [Intake];
     ExecutionSignalled(intake::ExecutionSignalled) = "execution.signalled", Execution, [Intake];
     ExecutionCommented(intake::ExecutionCommented) = "execution.commented", Execution, [Intake];
+    CallerReported(intake::CallerReported) = "execution.caller.reported", Execution, [Intake];
     SkillInstallRequested(intake::SkillInstallRequested) = "skill.install.requested", Skill, [Intake];
     SkillDisabled(intake::SkillDisabled) = "skill.disabled", Skill, [Intake];
     PolicyActivationRequested(intake::PolicyActivationRequested) = "policy.activation.requested", Policy, [Intake];
@@ -284,5 +285,12 @@ impl Event {
             Self::SkillRejected(event) => Some(event.catalogue),
             _ => None,
         }
+    }
+}
+
+impl Event {
+    /// Returns whether this event records that the result of a finished execution was collected.
+    pub fn is_collection(&self) -> bool {
+        matches!(self, Self::CallerReported(it) if it.state == intake::CallerState::Collected)
     }
 }

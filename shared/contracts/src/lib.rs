@@ -33,6 +33,7 @@ pub mod operations;
 pub mod plan;
 pub mod position;
 pub mod problem;
+pub mod progress;
 pub mod record;
 pub mod registry;
 pub mod schedule;

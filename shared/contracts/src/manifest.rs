@@ -144,6 +144,9 @@ document! {
         /// than one attempt says the same.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         remembers_keys: Option<bool>,
+        /// How MCP clients see an action that was imported from an MCP server.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        mcp: Option<McpListing>,
     }
 
     /// The location of an amount of money in an action's inputs. Specify either `minor` or
@@ -272,6 +275,25 @@ impl<T: JsonSchema> JsonSchema for Optional<T> {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         Option::<T>::json_schema(generator)
     }
+}
+
+/// The part of an MCP server that an action stands for, as the server listed it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub enum McpListing {
+    /// A tool, without the name, description and input schema that the action already has.
+    Tool(Map<String, Value>),
+    /// A prompt.
+    Prompt(Map<String, Value>),
+    /// The request `resources/list`.
+    ListResources {},
+    /// The request `resources/read`.
+    ReadResource {
+        /// The server's resource templates.
+        templates: Vec<Map<String, Value>>,
+        /// URI prefixes that the server is known to serve.
+        prefixes: BTreeSet<String>,
+    },
 }
 
 /// What an action does to the world.

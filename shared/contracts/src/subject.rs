@@ -39,6 +39,9 @@ pub const INBOX_ROOT: &str = "cp.inbox";
 /// The prefix of skill calls. The workspace and the entry point of the skill follow.
 pub const SKILL_ROOT: &str = "cp.skill";
 
+/// Workers publish progress at `cp.progress.<workspace>.<entry point>`. It is not stored.
+pub const PROGRESS_ROOT: &str = "cp.progress";
+
 /// The id of the aggregate of [`AggregateId::notices`].
 const NOTICES: &str = "notices";
 

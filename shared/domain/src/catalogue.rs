@@ -268,6 +268,7 @@ impl Catalogue {
             | Event::StepReopened(_)
             | Event::ExecutionSignalled(_)
             | Event::ExecutionCommented(_)
+            | Event::CallerReported(_)
             | Event::IncidentResolved(_)
             | Event::DraftRequested(_)
             | Event::PlanCompiled(_)

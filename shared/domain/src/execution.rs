@@ -34,6 +34,6 @@ mod undoing;
 
 pub use self::{
     planning::DRAFTS_MAX,
-    state::{Corruption, Execution, Judged, Known, Retried, Run, Stage, Stop, Verified},
+    state::{Caller, Corruption, Execution, Judged, Known, Retried, Run, Stage, Stop, Verified},
     step::{Attempt, Block, Doubt, Judgement, Step, StepState, idempotency_key},
 };

@@ -92,7 +92,7 @@ pub fn record(known: &Known) -> ExecutionRecord {
         execution_id: known.id,
         status: known.status(),
         created_at: intent.received_at,
-        updated_at: known.head.time,
+        updated_at: known.updated_at(),
         may_have_been_done: {
             let steps: Vec<_> = in_doubt(known).map(|(id, _)| id.clone()).collect();
             (!steps.is_empty()).then_some(steps)
@@ -127,6 +127,8 @@ pub fn record(known: &Known) -> ExecutionRecord {
         paused: None,
         held: held(known),
         comments: None,
+        caller_disconnected_at: known.caller_disconnected_at(),
+        collected_at: known.collected_at(),
         due_at: due_at(known),
         stopping: known
             .stop

@@ -169,6 +169,8 @@ pub struct Install {
     pub version: SkillVersion,
     pub artifact_digest: String,
     pub manifest: SkillManifest,
+    /// Why this version may declare a lower effect or risk than an installed one.
+    pub lowering_reason: Option<String>,
     pub by: Actor,
 }
 
@@ -229,6 +231,7 @@ pub fn request_install(
         version: install.version.clone(),
         artifact_digest: install.artifact_digest.clone(),
         manifest: install.manifest.clone(),
+        lowering_reason: install.lowering_reason.clone(),
         by: install.by.clone(),
         requested_at: now,
         rules: RULES,

@@ -122,6 +122,7 @@ const fn shown(event: EventName) -> &'static [&'static str] {
         | EventName::StepReopened => &["runId"],
         EventName::RetryRequested => &["runId", "from"],
         EventName::ExecutionSignalled => &["name"],
+        EventName::CallerReported => &["state"],
         EventName::SkillInstallRequested => {
             &["installationId", "skillKey", "version", "artifactDigest"]
         }
@@ -255,6 +256,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::StepReopened(event) => Some(&event.by),
         Event::ExecutionSignalled(event) => Some(&event.by),
         Event::ExecutionCommented(event) => Some(&event.by),
+        Event::CallerReported(event) => Some(&event.by),
         Event::SkillInstallRequested(event) => Some(&event.by),
         Event::SkillDisabled(event) => Some(&event.by),
         Event::PolicyActivationRequested(event) => Some(&event.by),
@@ -323,6 +325,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::Resumed(_)
         | Event::ExecutionSignalled(_)
         | Event::ExecutionCommented(_)
+        | Event::CallerReported(_)
         | Event::SkillInstallRequested(_)
         | Event::SkillDisabled(_)
         | Event::PolicyActivationRequested(_)

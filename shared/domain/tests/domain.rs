@@ -16,6 +16,7 @@
 mod domain {
     mod answers;
     mod approvals;
+    mod callers;
     mod catalogue;
     mod clocks;
     mod compiling;

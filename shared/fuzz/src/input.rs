@@ -88,6 +88,7 @@ fn parsed(
         ExecutionCorrect: execution::CorrectInput,
         ExecutionSignal: execution::SignalInput,
         ExecutionComment: execution::CommentInput,
+        ExecutionCallerReport: execution::CallerReportInput,
         ExecutionResolve: execution::ResolveInput,
         ExecutionAbort: execution::AbortInput,
         ExecutionShutdown: execution::ShutdownInput,

@@ -49,7 +49,7 @@ use contracts::{
     event::{EventName, Service},
     ids::{PrincipalId, WorkspaceId},
     position::StreamId,
-    subject::{API_ROOT, REPUBLISHED_ROOT, encode_token},
+    subject::{API_ROOT, PROGRESS_ROOT, REPUBLISHED_ROOT, encode_token},
 };
 
 use crate::{
@@ -147,6 +147,7 @@ pub fn for_service(
         publish.push(LISTENERS_QUESTION.to_owned());
     }
     if service == Service::Projector {
+        subscribe.push(format!("{PROGRESS_ROOT}.>"));
         // The projector tells operators how much waits for each service.
         publish.extend(on_log().flat_map(|(service, purpose, event)| {
             let consumer = name_for(service, purpose, event);
@@ -256,19 +257,22 @@ pub fn caller_name(workspace: &WorkspaceId, principal: &PrincipalId) -> String {
     format!("{workspace}.{}", encode_token(principal.as_str()))
 }
 
-/// The permissions of a worker: receive and answer calls of its skills, and ask for its own user and account.
+/// The permissions of a worker: receive and answer calls of its skills, report progress, and ask for its own user and account.
 /// The answer to that question proves that the broker has received everything the worker sent before.
 pub fn worker<'a>(
     user: &str,
     workspace: &WorkspaceId,
     names: impl IntoIterator<Item = &'a str>,
 ) -> Permissions {
-    let skills = names.into_iter();
-    let skills = skills.map(|name| skill_subject(workspace, name));
+    let names: Vec<&str> = names.into_iter().collect();
+    let skills = names.iter().map(|name| skill_subject(workspace, name));
     // Large calls and replies travel in chunks, one level below the skill's subject.
     let skills = skills.flat_map(|subject| [format!("{subject}.*"), subject]);
+    let progress = names
+        .iter()
+        .map(|name| format!("{PROGRESS_ROOT}.{workspace}.{name}"));
     Permissions {
-        publish: vec![ACCOUNT_QUESTION.to_owned()],
+        publish: progress.chain([ACCOUNT_QUESTION.to_owned()]).collect(),
         subscribe: skills
             .chain([format!("{}.>", inbox_prefix(user))])
             .collect(),

@@ -43,7 +43,7 @@ pub enum Fold {
     Schedule(Schedule),
     /// Incidents and notices: nothing is derived from them.
     Unfolded,
-    /// An execution that has ended for good: no event may follow.
+    /// An execution that has ended permanently: only the collection of its result may follow.
     Ended,
     /// A history from which nothing more can be derived.
     Broken(&'static str),

@@ -30,6 +30,7 @@ pub fn of_skill(state: &Skill, recorded: &Recorded, memory: &mut Memory<'_>) -> 
                 version: event.version.clone(),
                 artifact_digest: event.artifact_digest.clone(),
                 manifest: event.manifest.clone(),
+                lowering_reason: event.lowering_reason.clone(),
                 by: event.by.clone(),
             };
             match skill::request_install(state, &install, event.requested_at) {

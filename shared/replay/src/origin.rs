@@ -50,6 +50,7 @@ pub fn asked_at(event: &Event) -> Option<Timestamp> {
         Event::StepReopened(event) => event.reopened_at,
         Event::ExecutionSignalled(event) => event.signalled_at,
         Event::ExecutionCommented(event) => event.commented_at,
+        Event::CallerReported(event) => event.reported_at,
         Event::CancelRequested(event) => event.requested_at,
         Event::Paused(event) => event.paused_at,
         Event::Resumed(event) => event.resumed_at,

@@ -88,6 +88,9 @@ pub fn derive(
         Event::ExecutionCommented(event) => request(state, |known| {
             intake::comment(known, &event.text, &event.by, event.commented_at)
         }),
+        Event::CallerReported(event) => request(state, |known| {
+            intake::report_caller(known, event.state, &event.by, event.reported_at)
+        }),
         Event::StepReported(event) => reported(state, event),
         Event::StepResolved(event) => request(state, |known| {
             let answer = Answer {

@@ -267,7 +267,7 @@ impl Walk {
         history.last = Some(Last::new(number, found.position, recorded, found.is_named));
         match &history.fold {
             Fold::Broken(why) => return self.findings.not_rederived(found.place(), *why),
-            Fold::Ended => {
+            Fold::Ended if !recorded.event.is_collection() => {
                 let why = "nothing follows the end";
                 self.differs(found, What::Illegal, why);
                 history.fold = Fold::Broken(BROKEN);
@@ -278,7 +278,8 @@ impl Walk {
             | Fold::Policy(_)
             | Fold::Hold(_)
             | Fold::Schedule(_)
-            | Fold::Unfolded => {}
+            | Fold::Unfolded
+            | Fold::Ended => {}
         }
         let rules = rules_of(&recorded.event);
         match (moment, &rules) {

@@ -386,7 +386,13 @@ fn told(of: Name, plan: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
     } else {
         u64::from(chance.percent(6))
     };
-    let kinds = [Told::Signal, Told::Signal, Told::Other, Told::Comment];
+    let kinds = [
+        Told::Signal,
+        Told::Signal,
+        Told::Other,
+        Told::Comment,
+        Told::Caller,
+    ];
     let mut actions = changed(of, chance);
     let tell = |_| Timed {
         when: When::After {

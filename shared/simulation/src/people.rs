@@ -389,6 +389,15 @@ impl People {
         if what == Told::Correction {
             return self.correct(name, id, via).await;
         }
+        if what == Told::Caller {
+            for state in ["disconnected", "collected"] {
+                let body = object(json!({ "executionId": id, "state": state }));
+                let operation = "execution.caller.report";
+                self.command(Some((name, id)), Person::Ada, via, operation, body)
+                    .await;
+            }
+            return;
+        }
         let (operation, body) = match what {
             Told::Signal => (
                 "execution.signal",
@@ -398,7 +407,7 @@ impl People {
                 "execution.signal",
                 json!({ "name": GATE, "data": "another" }),
             ),
-            Told::Comment | Told::Correction => {
+            Told::Comment | Told::Caller | Told::Correction => {
                 ("execution.comment", json!({ "text": "it is for a friend" }))
             }
         };

@@ -366,6 +366,8 @@ pub enum Told {
     /// Another message under the same name.
     Other,
     Comment,
+    /// The requester disconnects, and then collects the result if there is one.
+    Caller,
     /// Other inputs for a step that waits for votes.
     Correction,
 }

@@ -192,6 +192,7 @@ fn said(event: &Event) -> String {
         Event::StepReopened(e) => format!("{} wants `{}` done again", who(&e.by), e.step_id),
         Event::ExecutionSignalled(e) => format!("{} sends `{}`", who(&e.by), e.name),
         Event::ExecutionCommented(e) => format!("{} says: {}", who(&e.by), e.text),
+        Event::CallerReported(e) => format!("{} reports: {:?}", who(&e.by), e.state),
         Event::CancelRequested(e) => format!("{} cancels it", who(&e.by)),
         Event::Paused(e) => format!("{} pauses it", who(&e.by)),
         Event::Resumed(e) => format!("{} lets it go on", who(&e.by)),

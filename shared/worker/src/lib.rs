@@ -11,16 +11,19 @@
 //! * [`wire`]: the format of calls and answers
 //! * [`chunks`]: calls and replies that are too large for one message
 //! * [`serve`]: the loop
+//! * [`progress`]: reports about a call that is in progress
 //! * [`link`]: the connection, and how it is closed without loss
 //! * [`answers`]: the bounded memory of answers
 
 mod answers;
 mod chunks;
 mod link;
+mod progress;
 mod serve;
 pub mod wire;
 
 pub use contracts::canonical::decimal;
 pub use link::{Tls, Unanswered};
+pub use progress::Progress;
 pub use serve::{ConnectError, Limits, ServeError, Worker};
 pub use wire::{Call, Failure, Reply, Response};

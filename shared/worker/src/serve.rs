@@ -116,6 +116,11 @@ impl Worker {
         self
     }
 
+    /// Returns the means to report progress for calls of the entry point `nats:<name>`.
+    pub fn progress(&self, workspace: &str, name: &str) -> crate::Progress {
+        crate::Progress::new(self.link.client.clone(), workspace, name)
+    }
+
     /// Serves the entry point `nats:<name>` of a workspace until `shutdown` is ready, then answers the calls
     /// that have arrived and returns.
     pub async fn serve<H, A>(

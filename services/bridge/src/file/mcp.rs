@@ -12,6 +12,9 @@ use super::{Remote, Setting, is_false};
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct McpTools {
     pub server: McpServer,
+    /// How long the server may take to start and list its tools. Default: 30 seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_timeout_ms: Option<u64>,
     pub actions: BTreeMap<ActionName, McpAction>,
 }
 
@@ -38,14 +41,43 @@ pub struct Process {
     pub environment: BTreeMap<String, Setting>,
 }
 
-/// A tool, as it was when its action was signed.
+/// The request that an action sends.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct McpAction {
+    #[serde(default, skip_serializing_if = "McpMethod::is_tool")]
+    pub method: McpMethod,
+    /// The name of the tool or prompt.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tool: String,
-    /// The digest of name, description, schemas and hints. A tool with another digest is not called.
-    pub digest: Digest,
+    /// The digest of a tool's name, description, schemas and hints when its action was signed. A tool with
+    /// another digest, or without one, is not called.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<Digest>,
     /// Whether the tool changes nothing, so that a call without an outcome may be repeated.
     #[serde(default, skip_serializing_if = "is_false")]
     pub reads_only: bool,
+    /// Whether agents see the tool's own output schema, or none if it has none. Otherwise they see the
+    /// action's, and each result gets matching structured content.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub verbatim: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+pub enum McpMethod {
+    #[default]
+    #[serde(rename = "tools/call")]
+    CallTool,
+    #[serde(rename = "prompts/get")]
+    GetPrompt,
+    #[serde(rename = "resources/list")]
+    ListResources,
+    #[serde(rename = "resources/read")]
+    ReadResource,
+}
+
+impl McpMethod {
+    pub fn is_tool(&self) -> bool {
+        *self == Self::CallTool
+    }
 }

@@ -247,6 +247,7 @@ impl Operation<'_> {
         let words = ["summary", "description"];
         let description = words.iter().find_map(|it| self.members.get(*it)?.as_str());
         let definition = ActionDefinition {
+            mcp: None,
             description: description.map(shortened),
             input: components.with_definitions(json!({
                 "type": "object",

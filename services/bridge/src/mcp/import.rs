@@ -1,31 +1,52 @@
-//! The actions that the tools of an MCP server could be.
+//! The actions that the tools, prompts and resources of an MCP server could be.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     ids::ActionName,
-    manifest::{ActionDefinition, DeclaredRisk, Effect},
+    manifest::{ActionDefinition, DeclaredRisk, Effect, McpListing},
     plan::RetryPolicy,
 };
-use rmcp::model::{Tool, ToolAnnotations};
-use serde_json::{Value, json};
-
-use super::link::{Link, OpenError, Reach};
-use crate::{
-    file::{McpAction, McpServer, McpTools, Tools, Unusable},
-    proposal::{Found, LeftOut, action_name, shortened},
+use rmcp::{
+    ServiceError,
+    model::{ErrorCode, Prompt, Resource, ResourceTemplate, Tool, ToolAnnotations},
 };
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+
+use super::{
+    endpoint::Endpoint,
+    link::{Link, OpenError, list_tools},
+};
+use crate::{
+    file::{McpAction, McpMethod, McpServer, McpTools, Tools, Unusable},
+    proposal::{Found, LeftOut, action_name, classify},
+};
+
+/// The time for one call. A direct call has only its client's timeout, which is five minutes at most in the
+/// usual frameworks.
+const CALL_TIMEOUT_MS_DEFAULT: u64 = 5 * 60 * 1000;
+
+/// The most resource URIs that a manifest records, to select the server of a URI.
+const PREFIXES_MAX: usize = 100;
 
 /// A reason why the tools of a server are not known.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     #[error(transparent)]
     Unusable(#[from] Unusable),
-    #[error("the MCP server cannot be used: {0}")]
+    #[error("cannot use the MCP server: {0}")]
     Open(#[from] OpenError),
 }
 
-/// A server's tools, with the name and the version that it gives itself.
+/// Timeouts that differ from the defaults.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Timeouts {
+    pub start_ms: Option<u64>,
+    pub call_ms: Option<u64>,
+}
+
+/// A server's actions, with the name and version that it reports.
 #[derive(Debug)]
 pub struct Offered {
     pub name: String,
@@ -33,89 +54,250 @@ pub struct Offered {
     pub found: Found,
 }
 
-/// Asks a server for its tools.
-pub async fn ask(server: McpServer) -> Result<Offered, ImportError> {
-    let reach = Reach::new(&server)?;
-    let link = Link::open(&reach).await?;
-    let tools = link.tools().await;
-    let (name, version, description) = link.server().unwrap_or_default();
+/// Everything that a server lists.
+struct Listing {
+    tools: Vec<Tool>,
+    prompts: Vec<Prompt>,
+    /// Absent if the server does not support resources.
+    resources: Option<(Vec<Resource>, Vec<ResourceTemplate>)>,
+}
+
+/// Connects to a server and lists what it offers.
+pub async fn ask(server: McpServer, timeouts: Timeouts) -> Result<Offered, ImportError> {
+    let endpoint = Endpoint::new(&server, timeouts.start_ms)?;
+    let link = Link::open(&endpoint).await?;
+    let listing = tokio::time::timeout(endpoint.start_timeout, list(&link, &endpoint)).await;
+    let info = link.peer().peer_info();
     link.close().await;
-    let tools = tools.map_err(|error| OpenError::Tools(reach.told(&error)))?;
+    let listing = listing.map_err(|_| OpenError::Timeout(endpoint.start_timeout))??;
+    let mut actions = Actions {
+        timeout_ms: timeouts.call_ms.unwrap_or(CALL_TIMEOUT_MS_DEFAULT),
+        definitions: BTreeMap::new(),
+        requests: BTreeMap::new(),
+        skipped: Vec::new(),
+    };
+    listing.tools.iter().for_each(|tool| actions.add_tool(tool));
+    listing
+        .prompts
+        .iter()
+        .for_each(|prompt| actions.add_prompt(prompt));
+    if let Some((resources, templates)) = &listing.resources {
+        actions.add_resources(resources, templates);
+    }
+    let about = info.as_ref().and_then(|info| info.server_info.as_ref());
     Ok(Offered {
-        name,
-        version,
-        found: found(server, description.as_deref(), &tools),
+        name: about.map(|it| it.name.clone()).unwrap_or_default(),
+        version: about.map(|it| it.version.clone()).unwrap_or_default(),
+        found: Found {
+            description: info.as_ref().and_then(|info| info.instructions.clone()),
+            actions: actions.definitions,
+            tools: Tools::Mcp(McpTools {
+                server,
+                start_timeout_ms: timeouts.start_ms,
+                actions: actions.requests,
+            }),
+            left_out: actions.skipped,
+        },
     })
 }
 
-fn found(server: McpServer, description: Option<&str>, tools: &[Tool]) -> Found {
-    let mut actions = BTreeMap::new();
-    let mut known: BTreeMap<ActionName, McpAction> = BTreeMap::new();
-    let mut left_out = Vec::new();
-    for tool in tools {
-        let mut leave_out = |reason: &str| {
-            left_out.push(LeftOut {
-                name: tool.name.to_string(),
-                reason: reason.to_owned(),
-            });
-        };
-        let Some(action) = action_name(&tool.name) else {
-            leave_out("its name is longer than 64 characters");
-            continue;
-        };
-        let Some(digest) = super::digest(tool) else {
-            leave_out("its schemas have a number that has no exact form");
-            continue;
-        };
-        if known.contains_key(&action) {
-            leave_out("another tool has nearly the same name");
-            continue;
+async fn list(link: &Link, endpoint: &Endpoint) -> Result<Listing, OpenError> {
+    /// Servers declare a capability and then implement only some of its requests.
+    fn optional<T>(listed: Result<Vec<T>, ServiceError>) -> Result<Vec<T>, ServiceError> {
+        match listed {
+            Err(ServiceError::McpError(error)) if error.code == ErrorCode::METHOD_NOT_FOUND => {
+                Ok(Vec::new())
+            }
+            listed => listed,
         }
-        let definition = definition(tool);
-        known.insert(
-            action.clone(),
-            McpAction {
-                tool: tool.name.to_string(),
-                digest,
-                reads_only: definition.effect == Effect::Read,
-            },
-        );
-        actions.insert(action, definition);
     }
-    Found {
-        description: description.map(shortened),
-        actions,
-        tools: Tools::Mcp(McpTools {
-            server,
-            actions: known,
-        }),
-        left_out,
+    let peer = link.peer();
+    let failed =
+        |what| move |it: ServiceError| OpenError::List(what, endpoint.redact(&it.to_string()));
+    let capabilities = peer.peer_info().map(|info| info.capabilities.clone());
+    let capabilities = capabilities.unwrap_or_default();
+    let mut listing = Listing {
+        tools: list_tools(peer).await.map_err(failed("tools"))?,
+        prompts: Vec::new(),
+        resources: None,
+    };
+    if capabilities.prompts.is_some() {
+        listing.prompts = optional(peer.list_all_prompts().await).map_err(failed("prompts"))?;
+    }
+    if capabilities.resources.is_some() {
+        let resources = optional(peer.list_all_resources().await);
+        let templates = optional(peer.list_all_resource_templates().await);
+        listing.resources = Some((
+            resources.map_err(failed("resources"))?,
+            templates.map_err(failed("resource templates"))?,
+        ));
+    }
+    Ok(listing)
+}
+
+struct Actions {
+    timeout_ms: u64,
+    definitions: BTreeMap<ActionName, ActionDefinition>,
+    requests: BTreeMap<ActionName, McpAction>,
+    skipped: Vec<LeftOut>,
+}
+
+impl Actions {
+    fn add_tool(&mut self, tool: &Tool) {
+        let Some(digest) = super::digest(tool) else {
+            return self.skip(
+                &tool.name,
+                "its schemas have a number without an exact form",
+            );
+        };
+        let hints = tool.annotations.as_ref();
+        let mut listing = fields(tool);
+        listing.retain(|name, _| !["name", "description", "inputSchema"].contains(&name.as_str()));
+        if let Some(schema) = listing.get_mut("outputSchema") {
+            // The action has the schema. This only records that the tool declares one.
+            *schema = json!({});
+        }
+        let input = Value::Object(tool.input_schema.as_ref().clone());
+        let mut definition = self.read(
+            tool.description.as_deref(),
+            input,
+            McpListing::Tool(listing),
+        );
+        (definition.effect, definition.risk) = judged(hints);
+        definition.output = match &tool.output_schema {
+            Some(schema) => Value::Object(schema.as_ref().clone()),
+            None => unstructured_output(),
+        };
+        let is_open_world = hints.and_then(|hints| hints.open_world_hint) == Some(true);
+        classify(&tool.name, &mut definition, is_open_world);
+        if definition.effect != Effect::Read {
+            // Only an idempotent tool may be called again after a lost response.
+            let is_idempotent = hints.and_then(|hints| hints.idempotent_hint) == Some(true);
+            let mut retry = RetryPolicy::default();
+            if !is_idempotent {
+                retry.max_attempts = 1;
+            }
+            (definition.retry, definition.remembers_keys) = (Some(retry), Some(is_idempotent));
+        }
+        let request = McpAction {
+            method: McpMethod::CallTool,
+            tool: tool.name.to_string(),
+            digest: Some(digest),
+            reads_only: definition.effect == Effect::Read,
+            verbatim: true,
+        };
+        self.add(&tool.name, definition, request);
+    }
+
+    fn add_prompt(&mut self, prompt: &Prompt) {
+        let arguments = || prompt.arguments.iter().flatten();
+        let properties = arguments().map(|it| (it.name.clone(), json!({ "type": "string" })));
+        let required = arguments().filter(|it| it.required == Some(true));
+        let input = json!({
+            "type": "object",
+            "properties": properties.collect::<Map<_, _>>(),
+            "required": required.map(|it| &it.name).collect::<BTreeSet<_>>(),
+        });
+        let listing = McpListing::Prompt(fields(prompt));
+        let definition = self.read(prompt.description.as_deref(), input, listing);
+        let name = format!("prompts.{}", prompt.name);
+        self.add(&name, definition, read(McpMethod::GetPrompt, &prompt.name));
+    }
+
+    fn add_resources(&mut self, resources: &[Resource], templates: &[ResourceTemplate]) {
+        let about = "List the resources of the server.";
+        let input = json!({ "type": "object" });
+        let definition = self.read(Some(about), input, McpListing::ListResources {});
+        self.add(
+            "resources.list",
+            definition,
+            read(McpMethod::ListResources, ""),
+        );
+
+        let fixed = templates
+            .iter()
+            .filter_map(|it| it.uri_template.split('{').next());
+        let uris = resources
+            .iter()
+            .take(PREFIXES_MAX)
+            .map(|it| it.uri.as_str());
+        let prefixes = fixed.chain(uris).flat_map(|uri| {
+            let scheme = uri.split_inclusive(':').next().unwrap_or_default();
+            [uri.to_owned(), scheme.to_owned()]
+        });
+        let listing = McpListing::ReadResource {
+            templates: templates.iter().map(fields).collect(),
+            prefixes: prefixes.collect(),
+        };
+        let input = json!({
+            "type": "object", "properties": { "uri": { "type": "string" } }, "required": ["uri"],
+        });
+        let mut definition = self.read(Some("Read a resource of the server."), input, listing);
+        definition
+            .visible
+            .insert("uri".to_owned(), "/uri".to_owned());
+        self.add(
+            "resources.read",
+            definition,
+            read(McpMethod::ReadResource, ""),
+        );
+    }
+
+    fn read(
+        &self,
+        description: Option<&str>,
+        input: Value,
+        listing: McpListing,
+    ) -> ActionDefinition {
+        ActionDefinition {
+            description: description.map(str::to_owned),
+            input,
+            output: json!({ "type": "object" }),
+            effect: Effect::Read,
+            risk: DeclaredRisk::Low,
+            labels: ["mcp".to_owned()].into(),
+            amount: None,
+            visible: BTreeMap::new(),
+            timeout_ms: Some(self.timeout_ms),
+            retry: None,
+            remembers_keys: None,
+            mcp: Some(listing),
+        }
+    }
+
+    fn add(&mut self, name: &str, definition: ActionDefinition, request: McpAction) {
+        match action_name(name) {
+            None => self.skip(name, "its name is not a valid action name"),
+            Some(action) if self.requests.contains_key(&action) => {
+                self.skip(name, "another tool has nearly the same name");
+            }
+            Some(action) => {
+                self.requests.insert(action.clone(), request);
+                self.definitions.insert(action, definition);
+            }
+        }
+    }
+
+    fn skip(&mut self, name: &str, reason: &str) {
+        self.skipped.push(LeftOut {
+            name: name.to_owned(),
+            reason: reason.to_owned(),
+        });
     }
 }
 
-fn definition(tool: &Tool) -> ActionDefinition {
-    let hints = tool.annotations.as_ref();
-    let (effect, risk) = judged(hints);
-    // The same call twice does what one does.
-    let is_idempotent =
-        effect != Effect::Read && hints.and_then(|hints| hints.idempotent_hint) == Some(true);
-    let description = tool.description.as_deref().or(tool.title.as_deref());
-    ActionDefinition {
-        description: description.map(shortened),
-        input: Value::Object(tool.input_schema.as_ref().clone()),
-        output: match &tool.output_schema {
-            Some(schema) => Value::Object(schema.as_ref().clone()),
-            None => texts(),
-        },
-        effect,
-        risk,
-        labels: ["mcp".to_owned()].into(),
-        amount: None,
-        visible: BTreeMap::new(),
-        timeout_ms: None,
-        retry: is_idempotent.then(RetryPolicy::default),
-        remembers_keys: is_idempotent.then_some(true),
+fn read(method: McpMethod, name: &str) -> McpAction {
+    McpAction {
+        method,
+        tool: name.to_owned(),
+        digest: None,
+        reads_only: true,
+        verbatim: false,
     }
+}
+
+fn fields(listed: &impl Serialize) -> Map<String, Value> {
+    json!(listed).as_object().cloned().unwrap_or_default()
 }
 
 /// Effect and risk by what a server says of its tool. It may say anything, so a person looks through
@@ -135,13 +317,14 @@ fn judged(hints: Option<&ToolAnnotations>) -> (Effect, DeclaredRisk) {
     }
 }
 
-/// The output of a tool that declares none: its texts, and all other content as it came.
-fn texts() -> Value {
+/// The output of a tool that declares no schema.
+fn unstructured_output() -> Value {
     json!({
         "type": "object",
         "properties": {
             "text": { "type": "string" },
             "content": { "type": "array", "items": { "type": "object" } },
+            "structuredContent": {},
         },
         "required": ["text"],
     })

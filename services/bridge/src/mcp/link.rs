@@ -1,10 +1,8 @@
 //! The connection to an MCP server.
 
 use std::{
-    collections::{BTreeMap, HashMap},
-    error::Error,
-    fmt,
-    process::Stdio,
+    collections::BTreeMap,
+    pin::pin,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -14,97 +12,97 @@ use std::{
 
 use contracts::canonical::Digest;
 use rmcp::{
-    ClientHandler, ClientLifecycleMode, ClientServiceExt as _, RoleClient, ServiceError,
+    ClientHandler, ClientLifecycleMode, ClientServiceExt as _, Peer, RoleClient, ServiceError,
     model::{
-        CallToolRequestParams, CallToolResponse, ClientCapabilities, ClientConfig, Implementation,
-        ProtocolVersion, Tool,
+        CallToolRequest, CallToolRequestParams, ClientCapabilities, ClientConfig, ClientRequest,
+        GetPromptRequest, GetPromptRequestParams, Implementation, JsonObject, ListResourcesResult,
+        ProgressNotificationParam, ProtocolVersion, ReadResourceRequest, ReadResourceRequestParams,
+        RequestMetaObject, ServerResult, Tool,
     },
-    service::{NotificationContext, RunningService},
+    service::{
+        ClientCacheConfig, ClientInitializeError, NotificationContext, PeerRequestOptions,
+        RequestHandle, RunningService,
+    },
     transport::{
-        StreamableHttpClientTransport, TokioChildProcess,
-        streamable_http_client::StreamableHttpClientTransportConfig,
+        StreamableHttpClientTransport, streamable_http_client::StreamableHttpClientTransportConfig,
     },
 };
+use serde_json::Value;
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncRead, BufReader},
-    process::Command,
-    sync::Mutex,
-    time::{Instant, timeout},
+    sync::{Mutex, broadcast},
+    time::{Instant, timeout, timeout_at},
 };
+use worker::Failure;
 
-use crate::{
-    file::{McpServer, Unusable},
-    remote,
+use super::{
+    endpoint::{self, Endpoint, Environment, Kind},
+    http_client::{self, HttpClient},
+    outcome,
 };
+use crate::file::McpMethod;
 
-/// The longest time for connecting, and for listing the tools.
-const OPEN_WITHIN: Duration = Duration::from_secs(30);
-
-/// The longest time for a connection to end in order.
+/// The longest time for a connection to close in order.
 const CLOSE_WITHIN: Duration = Duration::from_secs(5);
 
-/// The time after which the tools are listed again before a call. Not every server tells that its tools
-/// have changed.
+/// The time after which the tools are listed again before a call. Not every server announces changes.
 const LISTED_FOR: Duration = Duration::from_secs(10);
 
-/// The largest message that is read from a server, in bytes.
-pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
-
-/// The variables that a child process may see, beside those that its file names.
-const ENVIRONMENT: [&str; 7] = ["PATH", "HOME", "USER", "LANG", "LC_ALL", "TMPDIR", "TZ"];
-
-/// The longest line of a child's standard error that is logged.
-const LINE_CHARS_MAX: usize = 500;
-
-/// How a server is reached, with all secrets in their places.
-pub enum Reach {
-    Http(remote::Connection),
-    Process {
-        command: Vec<String>,
-        environment: BTreeMap<String, String>,
-    },
-}
+/// The progress notifications that may wait to be forwarded. Older ones are dropped.
+const PROGRESS_QUEUE: usize = 256;
 
 /// A reason why a server cannot be used now.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    #[error("`{program}` cannot be started: {source}")]
+    #[error("cannot start `{program}`: {source}")]
     Start {
         program: String,
         source: std::io::Error,
     },
-    #[error("it does not answer as an MCP server: {0}")]
-    Greeting(String),
-    #[error("it does not list its tools: {0}")]
-    Tools(String),
-    #[error("it did not answer in time")]
-    Silent,
+    #[error("{}", .0.message)]
+    Credentials(Failure),
+    #[error("the MCP handshake failed: {0}")]
+    Handshake(String),
+    #[error("it does not list its {0}: {1}")]
+    List(&'static str, String),
+    #[error("it did not start within {} s: raise the start timeout if it needs longer", .0.as_secs_f64())]
+    Timeout(Duration),
 }
 
-/// A connection that is shared by all calls.
+/// A connection that all calls share.
 #[derive(Clone)]
 pub struct Link {
-    service: Arc<RunningService<RoleClient, Quiet>>,
+    service: Arc<RunningService<RoleClient, Client>>,
     listed: Arc<Mutex<Listed>>,
+    /// The variables that a child process was started with.
+    environment: Arc<Environment>,
+    is_lost: Arc<AtomicBool>,
+}
+
+/// A tool as the server lists it now.
+#[derive(Clone, Copy)]
+pub struct ListedTool {
+    pub digest: Digest,
+    pub has_output_schema: bool,
 }
 
 struct Listed {
-    digests: BTreeMap<String, Digest>,
+    tools: BTreeMap<String, ListedTool>,
     at: Instant,
 }
 
-/// The client's side of the protocol. It declares nothing, so a server cannot ask for a model or a
-/// person. Policy has not judged such questions.
-pub struct Quiet {
+/// The client's side of the protocol. It declares no capability, so a server cannot request input from a
+/// model or a user. Policy has not evaluated such requests.
+struct Client {
     has_changed: AtomicBool,
+    progress: broadcast::Sender<ProgressNotificationParam>,
 }
 
-impl ClientHandler for Quiet {
+impl ClientHandler for Client {
     fn get_info(&self) -> ClientConfig {
         let version = env!("CARGO_PKG_VERSION");
         let name = Implementation::new("control-plane-bridge", version);
         let mut config = ClientConfig::new(ClientCapabilities::default(), name);
-        // The newest version with a greeting. Later ones are asked for by each request.
+        // The newest version with a handshake. Later ones are selected by each request.
         config.protocol_version = ProtocolVersion::V_2025_11_25;
         config
     }
@@ -112,117 +110,170 @@ impl ClientHandler for Quiet {
     async fn on_tool_list_changed(&self, _: NotificationContext<RoleClient>) {
         self.has_changed.store(true, Ordering::Relaxed);
     }
-}
 
-impl Reach {
-    pub fn new(server: &McpServer) -> Result<Self, Unusable> {
-        match server {
-            McpServer::Http(server) => Ok(Self::Http(remote::Connection::new(server)?)),
-            McpServer::Process(process) => {
-                if process.command.is_empty() {
-                    return Err(Unusable::NoCommand);
-                }
-                let named = process.environment.iter();
-                let environment = named.map(|(name, it)| Ok((name.clone(), it.resolved()?)));
-                Ok(Self::Process {
-                    command: process.command.clone(),
-                    environment: environment.collect::<Result<_, Unusable>>()?,
-                })
-            }
-        }
-    }
-
-    /// An error in words, with the host in place of the address: path and query may hold a secret.
-    pub fn told(&self, error: &dyn Error) -> String {
-        match self {
-            Self::Http(connection) => {
-                let text = error
-                    .to_string()
-                    .replace(connection.url().as_str(), &self.to_string());
-                connection.secrets().mask(&text)
-            }
-            Self::Process { .. } => error.to_string(),
-        }
-    }
-}
-
-impl fmt::Display for Reach {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Http(connection) => f.write_str(connection.url().host_str().unwrap_or_default()),
-            Self::Process { command, .. } => {
-                f.write_str(command.first().map_or("", String::as_str))
-            }
-        }
+    async fn on_progress(
+        &self,
+        progress: ProgressNotificationParam,
+        _: NotificationContext<RoleClient>,
+    ) {
+        // Sending fails only if no call is in flight.
+        let _ = self.progress.send(progress);
     }
 }
 
 impl Link {
-    pub async fn open(reach: &Reach) -> Result<Self, OpenError> {
-        let opened = timeout(OPEN_WITHIN, async {
+    pub(super) async fn open(endpoint: &Endpoint) -> Result<Self, OpenError> {
+        let environment = endpoint.environment().map_err(|error| {
+            OpenError::Credentials(Failure::transient(
+                "CREDENTIALS_UNAVAILABLE",
+                error.to_string(),
+            ))
+        })?;
+        let opened = timeout(endpoint.start_timeout, async {
+            let is_lost = Arc::<AtomicBool>::default();
             let newest = ClientLifecycleMode::Auto {
                 preferred_versions: vec![ProtocolVersion::V_2026_07_28],
                 legacy_version: Some(ProtocolVersion::V_2025_11_25),
             };
-            let service = match open(reach, newest).await {
-                // An older server may answer a question that it does not know with anything.
-                Err(OpenError::Greeting(_)) => open(reach, ClientLifecycleMode::Initialize).await?,
+            let connect = |mode| connect(endpoint, &environment, &is_lost, mode);
+            let service = match connect(newest).await {
+                // An older server may respond with anything to a request that it does not know.
+                Err(OpenError::Handshake(_)) => connect(ClientLifecycleMode::Initialize).await?,
                 opened => opened?,
             };
-            let tools = service.list_all_tools().await;
-            let tools = tools.map_err(|error| OpenError::Tools(reach.told(&error)))?;
-            Ok(Self {
-                service: Arc::new(service),
-                listed: Arc::new(Mutex::new(Listed::of(&tools))),
-            })
+            // A cached tool list would hide a changed tool.
+            let no_cache = ClientCacheConfig::disabled();
+            service.peer().set_response_cache_config(no_cache).await;
+            let tools = list_tools(service.peer()).await;
+            let tools =
+                tools.map_err(|it| OpenError::List("tools", endpoint.redact(&it.to_string())))?;
+            Ok((service, Listed::of(&tools), is_lost))
         });
-        opened.await.map_err(|_| OpenError::Silent)?
+        let opened = opened.await;
+        let (service, listed, is_lost) =
+            opened.map_err(|_| OpenError::Timeout(endpoint.start_timeout))??;
+        Ok(Self {
+            service: Arc::new(service),
+            listed: Arc::new(Mutex::new(listed)),
+            environment: Arc::new(environment),
+            is_lost,
+        })
     }
 
-    pub fn is_open(&self) -> bool {
-        !self.service.is_closed() && !self.service.peer().is_transport_closed()
+    /// Returns whether the connection is open, and a child process still has the current secrets. A secret
+    /// that cannot be read at the moment is no reason to restart it.
+    pub(super) fn is_usable(&self, endpoint: &Endpoint) -> bool {
+        let is_rotated = endpoint
+            .environment()
+            .is_ok_and(|now| now != *self.environment);
+        !(is_rotated
+            || self.is_lost.load(Ordering::Relaxed)
+            || self.service.is_closed()
+            || self.peer().is_transport_closed())
     }
 
-    pub async fn tools(&self) -> Result<Vec<Tool>, ServiceError> {
-        self.service.list_all_tools().await
+    /// Makes the next call open a new connection.
+    pub fn abandon(&self) {
+        self.is_lost.store(true, Ordering::Relaxed);
     }
 
-    /// The name, the version and the words that a server says of itself.
-    pub fn server(&self) -> Option<(String, String, Option<String>)> {
-        let told = self.service.peer().peer_info()?;
-        let about = told.server_info.as_ref()?;
-        Some((
-            about.name.clone(),
-            about.version.clone(),
-            told.instructions.clone(),
-        ))
+    pub fn peer(&self) -> &Peer<RoleClient> {
+        self.service.peer()
     }
 
-    /// The digest of a tool as it is now. `None` if the server has no such tool.
-    pub async fn digest_of(&self, tool: &str) -> Result<Option<Digest>, ServiceError> {
+    /// A tool as it is now. `None` if the server has no such tool.
+    pub async fn tool(&self, name: &str) -> Result<Option<ListedTool>, ServiceError> {
         let mut listed = self.listed.lock().await;
         let has_changed = &self.service.service().has_changed;
-        if has_changed.swap(false, Ordering::Relaxed) || listed.at.elapsed() > LISTED_FOR {
-            match self.tools().await {
-                Ok(tools) => *listed = Listed::of(&tools),
-                Err(error) => {
-                    has_changed.store(true, Ordering::Relaxed);
-                    return Err(error);
+        if has_changed.swap(false, Ordering::Relaxed) {
+            // The list stays outdated if the request fails or is cancelled.
+            listed.tools.clear();
+        }
+        if listed.tools.is_empty() || listed.at.elapsed() >= LISTED_FOR {
+            *listed = Listed::of(&list_tools(self.peer()).await?);
+        }
+        Ok(listed.tools.get(name).copied())
+    }
+
+    /// Calls a tool, and passes each of its progress notifications to `report`.
+    pub async fn call_tool<F: Future<Output = ()>>(
+        &self,
+        name: &str,
+        arguments: JsonObject,
+        meta: RequestMetaObject,
+        until: Instant,
+        report: impl Fn(f64, Option<f64>, Option<String>) -> F,
+    ) -> Result<ServerResult, ServiceError> {
+        let mut params = CallToolRequestParams::new(name.to_owned()).with_arguments(arguments);
+        params.meta = Some(meta);
+        let mut notifications = self.service.service().progress.subscribe();
+        let request = ClientRequest::CallToolRequest(CallToolRequest::new(params));
+        let handle = self.send(request, until).await?;
+        let token = handle.progress_token.clone();
+        let mut response = pin!(handle.await_response());
+        let result = loop {
+            tokio::select! {
+                result = &mut response => break result,
+                received = notifications.recv() => {
+                    if let Ok(it) = received && it.progress_token == token {
+                        report(it.progress, it.total, it.message).await;
+                    }
                 }
             }
+        };
+        // Notifications are handled by other tasks, so the response may have overtaken the last ones.
+        tokio::task::yield_now().await;
+        while let Ok(it) = notifications.try_recv() {
+            if it.progress_token == token {
+                report(it.progress, it.total, it.message).await;
+            }
         }
-        Ok(listed.digests.get(tool).copied())
+        result
     }
 
-    pub async fn call(
+    /// Gets a prompt, reads a resource, or lists all resources.
+    pub async fn read(
         &self,
-        request: CallToolRequestParams,
-    ) -> Result<CallToolResponse, ServiceError> {
-        self.service.call_tool_once(request).await
+        method: McpMethod,
+        name: &str,
+        arguments: JsonObject,
+        until: Instant,
+    ) -> Result<ServerResult, ServiceError> {
+        let request = match method {
+            McpMethod::GetPrompt => {
+                let mut params = GetPromptRequestParams::new(name);
+                params.arguments = Some(arguments);
+                ClientRequest::GetPromptRequest(GetPromptRequest::new(params))
+            }
+            McpMethod::ReadResource => {
+                let uri = arguments.get("uri").and_then(Value::as_str);
+                let params = ReadResourceRequestParams::new(uri.unwrap_or_default());
+                ClientRequest::ReadResourceRequest(ReadResourceRequest::new(params))
+            }
+            McpMethod::ListResources => {
+                let timeout = until - Instant::now();
+                let listed = timeout_at(until, self.peer().list_all_resources()).await;
+                let listed = listed.map_err(|_| ServiceError::Timeout { timeout })??;
+                let listed = ListResourcesResult::with_all_items(listed);
+                return Ok(ServerResult::ListResourcesResult(listed));
+            }
+            McpMethod::CallTool => return Err(ServiceError::UnexpectedResponse),
+        };
+        self.send(request, until).await?.await_response().await
     }
 
-    /// Ends the connection, and the child process if there is one. If calls still use it, it ends with
-    /// them.
+    /// Sends a request. If it times out, the server receives a cancellation.
+    async fn send(
+        &self,
+        request: ClientRequest,
+        until: Instant,
+    ) -> Result<RequestHandle<RoleClient>, ServiceError> {
+        let options = PeerRequestOptions::with_timeout(until - Instant::now());
+        self.peer().send_request_with_option(request, options).await
+    }
+
+    /// Closes the connection, and ends the child process if there is one. If calls still use it, it ends
+    /// with them.
     pub async fn close(self) {
         if let Some(mut service) = Arc::into_inner(self.service) {
             let _ = service.close_with_timeout(CLOSE_WITHIN).await;
@@ -232,90 +283,76 @@ impl Link {
 
 impl Listed {
     fn of(tools: &[Tool]) -> Self {
-        let digests = tools
-            .iter()
-            .filter_map(|tool| Some((tool.name.to_string(), super::digest(tool)?)));
+        let tools = tools.iter().filter_map(|tool| {
+            let listed = ListedTool {
+                digest: super::digest(tool)?,
+                has_output_schema: tool.output_schema.is_some(),
+            };
+            Some((tool.name.to_string(), listed))
+        });
         Self {
-            digests: digests.collect(),
+            tools: tools.collect(),
             at: Instant::now(),
         }
     }
 }
 
-async fn open(
-    reach: &Reach,
+/// All tools of a server. One that has only prompts or resources may reject the request.
+pub(super) async fn list_tools(peer: &Peer<RoleClient>) -> Result<Vec<Tool>, ServiceError> {
+    let is_undeclared = peer
+        .peer_info()
+        .is_some_and(|it| it.capabilities.tools.is_none());
+    match peer.list_all_tools().await {
+        Err(ServiceError::McpError(_)) if is_undeclared => Ok(Vec::new()),
+        listed => listed,
+    }
+}
+
+async fn connect(
+    endpoint: &Endpoint,
+    environment: &Environment,
+    is_lost: &Arc<AtomicBool>,
     lifecycle: ClientLifecycleMode,
-) -> Result<RunningService<RoleClient, Quiet>, OpenError> {
-    let client = Quiet {
+) -> Result<RunningService<RoleClient, Client>, OpenError> {
+    let client = Client {
         has_changed: AtomicBool::new(false),
+        progress: broadcast::Sender::new(PROGRESS_QUEUE),
     };
-    let opened = match reach {
-        Reach::Http(connection) => {
-            let credentials = connection.credentials().await;
-            let credentials =
-                credentials.map_err(|error| OpenError::Greeting(error.to_string()))?;
-            let url = credentials.url(connection.url());
-            let mut config = StreamableHttpClientTransportConfig::with_uri(url.as_str());
-            config.custom_headers = credentials
-                .headers
-                .iter()
-                .map(|(name, value)| (name.clone(), value.clone()))
-                .collect::<HashMap<_, _>>();
-            config.max_json_response_size = MESSAGE_BYTES_MAX;
-            config.max_sse_event_size = MESSAGE_BYTES_MAX;
-            let transport = StreamableHttpClientTransport::with_client(connection.client(), config);
+    let opened = match &endpoint.kind {
+        Kind::Http(connection) => {
+            let mut config =
+                StreamableHttpClientTransportConfig::with_uri(connection.url().as_str());
+            // A new session may have other tools, which are checked before the call is sent again.
+            config.reinit_on_expired_session = false;
+            config.max_json_response_size = endpoint::MESSAGE_BYTES_MAX;
+            config.max_sse_event_size = endpoint::MESSAGE_BYTES_MAX;
+            let http = HttpClient {
+                connection: connection.clone(),
+                is_lost: Arc::clone(is_lost),
+            };
+            let transport = StreamableHttpClientTransport::with_client(http, config);
             client.serve_with_lifecycle(transport, lifecycle).await
         }
-        Reach::Process {
-            command,
-            environment,
-        } => {
-            let transport = start(command, environment)?;
+        Kind::Process(process, secrets) => {
+            let started = endpoint::start(&process.command, environment, secrets);
+            let transport = started.map_err(|source| OpenError::Start {
+                program: endpoint.to_string(),
+                source,
+            })?;
             client.serve_with_lifecycle(transport, lifecycle).await
         }
     };
-    opened.map_err(|error| OpenError::Greeting(reach.told(&error)))
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "a child process gets a part of this one's environment"
-)]
-fn start(
-    words: &[String],
-    environment: &BTreeMap<String, String>,
-) -> Result<TokioChildProcess, OpenError> {
-    let program = words.first().map_or("", String::as_str);
-    let mut command = Command::new(program);
-    command.args(words.iter().skip(1)).env_clear();
-    for name in ENVIRONMENT {
-        if let Some(value) = std::env::var_os(name) {
-            command.env(name, value);
+    opened.map_err(|error| {
+        let ClientInitializeError::TransportError { error: sent, .. } = &error else {
+            return OpenError::Handshake(endpoint.redact(&error.to_string()));
+        };
+        let cause = sent.error.downcast_ref::<http_client::Error>();
+        match (cause.and_then(outcome::credentials_failure), cause) {
+            (Some(failure), _) => OpenError::Credentials(failure),
+            (None, Some(http_client::Error::Client(cause))) => {
+                OpenError::Handshake(endpoint.redact(&crate::remote::reason(cause)))
+            }
+            (None, _) => OpenError::Handshake(endpoint.redact(&sent.error.to_string())),
         }
-    }
-    command.envs(environment);
-    let started = TokioChildProcess::builder(command)
-        .stderr(Stdio::piped())
-        .max_line_length(MESSAGE_BYTES_MAX)
-        .spawn();
-    let (transport, said) = started.map_err(|source| OpenError::Start {
-        program: program.to_owned(),
-        source,
-    })?;
-    if let Some(said) = said {
-        tokio::spawn(log(program.to_owned(), said));
-    }
-    Ok(transport)
-}
-
-/// Logs what a child says on standard error, so that its text cannot pass for lines of the log.
-async fn log(program: String, said: impl AsyncRead + Unpin) {
-    let mut lines = BufReader::new(said).split(b'\n');
-    while let Ok(Some(line)) = lines.next_segment().await {
-        let line = String::from_utf8_lossy(&line);
-        let line: String = line.trim_end().chars().take(LINE_CHARS_MAX).collect();
-        if !line.is_empty() {
-            tracing::info!(program, said = ?line, "the MCP server");
-        }
-    }
+    })
 }

@@ -1,156 +1,215 @@
-//! What the answer of a tool, or its absence, says of the effect.
+//! What the response of a tool, or its absence, means for the effect.
 
 use reqwest::StatusCode;
 use rmcp::{
-    ServiceError,
-    model::{CallToolResponse, CallToolResult, ContentBlock, ErrorCode},
-    transport::streamable_http_client::StreamableHttpError,
+    ErrorData, ServiceError,
+    model::{ErrorCode, ServerResult},
 };
-use serde_json::{Value, json};
-use worker::{Failure, Reply};
+use serde_json::{Map, Value, json};
+use worker::{Failure, Reply, Response};
 
-use super::link::MESSAGE_BYTES_MAX;
-use crate::{OUTPUT_BYTES_MAX, remote};
+use super::{
+    endpoint::MESSAGE_BYTES_MAX,
+    http_client::{self, Error as HttpError},
+    native,
+};
+use crate::{
+    OUTPUT_BYTES_MAX,
+    file::McpAction,
+    remote::{self, Secrets},
+};
 
-/// The outcome of a call. `None` stands for a call that took too long. A tool that reads only has no
-/// effect, so nobody needs to wonder whether it happened.
-pub fn of(answered: Option<Result<CallToolResponse, ServiceError>>, reads_only: bool) -> Reply {
-    let mut reply = match answered {
-        None => in_doubt("TOOL_TIMEOUT", "the tool did not answer in time"),
-        Some(Ok(CallToolResponse::Complete(result))) => completed(result),
-        Some(Ok(CallToolResponse::InputRequired(_))) => Reply::Error(Failure::permanent(
-            "TOOL_ASKS",
-            "the tool wants to ask a person or a model before it goes on, which no approval covers",
-        )),
-        Some(Ok(_)) => in_doubt(
-            "TOOL_FAILED",
-            "the tool answered in a way that this bridge does not know",
-        ),
-        Some(Err(error)) => broken(&error),
+pub fn of(
+    result: Result<ServerResult, ServiceError>,
+    action: &McpAction,
+    has_output_schema: bool,
+    secrets: &Secrets,
+) -> Response {
+    let mut result = match result {
+        Ok(ServerResult::InputRequiredResult(_)) => {
+            let message =
+                "the tool requests input from a user or a model, which no approval covers";
+            return Reply::Error(Failure::permanent("TOOL_ASKS", message)).into();
+        }
+        Ok(ServerResult::CreateTaskResult(_)) => {
+            let message = "the tool started a task, which this bridge does not support";
+            return Reply::Error(in_doubt_permanently("TOOL_FAILED", message)).into();
+        }
+        Ok(result) => json!(result),
+        Err(ServiceError::McpError(error)) => return protocol_error(&error, secrets),
+        Err(error) => return Reply::Error(broken(&error)).into(),
     };
-    if let Reply::Error(failure) = &mut reply
-        && reads_only
-    {
-        failure.may_have_been_done = false;
+    secrets.mask_json(&mut result);
+    if let Value::Object(fields) = &mut result {
+        // These describe the connection to the bridge. The agent's connection has its own.
+        for field in ["resultType", "ttlMs", "cacheScope"] {
+            fields.shift_remove(field);
+        }
+        if let Some(Value::Object(meta)) = fields.get_mut("_meta") {
+            meta.shift_remove("io.modelcontextprotocol/serverInfo");
+        }
     }
-    reply
+    if action.method.is_tool() {
+        tool_result(result, action, has_output_schema)
+    } else {
+        within_limit(result).map_or_else(|it| Reply::Error(it).into(), Response::succeeded)
+    }
 }
 
-fn in_doubt(code: &str, message: impl Into<String>) -> Reply {
-    Reply::Error(Failure::in_doubt(code, message))
+fn tool_result(mut result: Value, action: &McpAction, has_output_schema: bool) -> Response {
+    if result.get("isError") == Some(&Value::Bool(true)) {
+        // The tool may have failed after its effect, so a plan does not repeat it automatically.
+        let failure = in_doubt_permanently("TOOL_FAILED", text(&result));
+        return Response::from(Reply::Error(failure)).with_native(native::encode(result, None));
+    }
+    let output = match within_limit(output(&result, action, has_output_schema)) {
+        Ok(output) => output,
+        Err(failure) => return Reply::Error(failure).into(),
+    };
+    if let Value::Object(fields) = &mut result {
+        fields.entry("content").or_insert_with(|| json!([]));
+        if !action.verbatim {
+            fields.insert("structuredContent".to_owned(), output.clone());
+        }
+    }
+    let native = native::encode(result, Some(&output));
+    Response::succeeded(output).with_native(native)
 }
 
-/// An effect that may have happened, and an answer that would be the same another time.
-fn in_doubt_for_good(code: &str, message: String) -> Reply {
-    Reply::Error(Failure {
+/// What plans read: the structured content of a tool with an output schema. For other tools, the text, all
+/// other content and any structured content.
+fn output(result: &Value, action: &McpAction, has_output_schema: bool) -> Value {
+    let structured = result.get("structuredContent");
+    let has_text = |it: &Value| it.get("text").is_some_and(Value::is_string);
+    if let Some(structured) = structured
+        && (has_output_schema || (!action.verbatim && has_text(structured)))
+    {
+        return structured.clone();
+    }
+    let mut output = Map::from_iter([("text".to_owned(), text(result).into())]);
+    let others: Vec<&Value> = blocks(result).filter(|it| !native::is_text(it)).collect();
+    if !others.is_empty() {
+        output.insert("content".to_owned(), json!(others));
+    }
+    if let Some(structured) = structured {
+        output.insert("structuredContent".to_owned(), structured.clone());
+    }
+    Value::Object(output)
+}
+
+fn blocks(result: &Value) -> impl Iterator<Item = &Value> {
+    let blocks = result.get("content").and_then(Value::as_array);
+    blocks.into_iter().flatten()
+}
+
+fn text(result: &Value) -> String {
+    let texts = blocks(result).filter(|it| native::is_text(it));
+    let texts: Vec<&str> = texts.filter_map(|it| it.get("text")?.as_str()).collect();
+    texts.join("\n")
+}
+
+fn within_limit(output: Value) -> Result<Value, Failure> {
+    match output.to_string().len() {
+        length if length > OUTPUT_BYTES_MAX => Err(too_large(&length.to_string())),
+        _ => Ok(output),
+    }
+}
+
+fn too_large(length: &str) -> Failure {
+    let message = format!(
+        "the result has {length} bytes, and the limit is {OUTPUT_BYTES_MAX}: request a smaller part"
+    );
+    in_doubt_permanently("OUTPUT_TOO_LARGE", message)
+}
+
+/// The effect may have happened, and another attempt would get the same response.
+fn in_doubt_permanently(code: &str, message: impl Into<String>) -> Failure {
+    Failure {
         retryable: false,
         ..Failure::in_doubt(code, message)
-    })
-}
-
-fn too_large(length: &str) -> Reply {
-    let message =
-        format!("the output has {length} bytes, and at most {OUTPUT_BYTES_MAX} are taken");
-    in_doubt_for_good("OUTPUT_TOO_LARGE", message)
-}
-
-fn completed(result: CallToolResult) -> Reply {
-    if result.is_error == Some(true) {
-        // The tool may have failed after its effect. Whether another try helps, only people can say.
-        return in_doubt_for_good("TOOL_FAILED", text(&result));
     }
-    let output = output(result);
-    let length = output.to_string().len();
-    if length > OUTPUT_BYTES_MAX {
-        too_large(&length.to_string())
+}
+
+fn protocol_error(error: &ErrorData, secrets: &Secrets) -> Response {
+    let rejections = [
+        ErrorCode::INVALID_PARAMS,
+        ErrorCode::METHOD_NOT_FOUND,
+        ErrorCode::INVALID_REQUEST,
+        ErrorCode::RESOURCE_NOT_FOUND,
+    ];
+    let failure = if rejections.contains(&error.code) {
+        Failure::permanent("TOOL_REFUSED", error.message.as_ref())
     } else {
-        Reply::Output(output)
-    }
+        in_doubt_permanently("TOOL_FAILED", error.message.as_ref())
+    };
+    let mut error = json!(error);
+    secrets.mask_json(&mut error);
+    Response::from(Reply::Error(failure)).with_native(native::encode_error(&error))
 }
 
-/// The outcome of a call without a result.
+/// The outcome of a call without a response.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "after any other error, nobody knows what was done"
+    reason = "after any other error, the outcome is unknown"
 )]
-fn broken(error: &ServiceError) -> Reply {
-    if error.is_authorization_required() {
-        return Reply::Error(Failure::permanent(
-            "TOOL_UNAUTHORIZED",
-            "the MCP server wants other credentials: they stand in the bridge file",
-        ));
+fn broken(error: &ServiceError) -> Failure {
+    if let Some(error) = http_client::cause(error) {
+        return credentials_failure(error).unwrap_or_else(|| over_http(error));
     }
     match error {
-        // The server looked at the request and refused it.
-        ServiceError::McpError(error)
-            if [
-                ErrorCode::INVALID_PARAMS,
-                ErrorCode::METHOD_NOT_FOUND,
-                ErrorCode::INVALID_REQUEST,
-            ]
-            .contains(&error.code) =>
-        {
-            Reply::Error(Failure::permanent("TOOL_REFUSED", error.message.as_ref()))
+        ServiceError::Timeout { .. } => {
+            Failure::in_doubt("TOOL_TIMEOUT", "the tool did not respond in time")
         }
         ServiceError::ResponseTooLarge { max_line_length } => {
             too_large(&format!("more than {max_line_length}"))
         }
-        ServiceError::TransportClosed => in_doubt(
+        ServiceError::TransportClosed => Failure::in_doubt(
             "TOOL_BROKE_OFF",
             format!(
-                "no whole answer came: the MCP server ended, or it said more than {MESSAGE_BYTES_MAX} bytes"
+                "no complete response: the MCP server ended, or it sent more than {MESSAGE_BYTES_MAX} bytes"
             ),
         ),
-        ServiceError::TransportSend(sent) => match sent.error.downcast_ref() {
-            Some(error) => over_http(error),
-            None => in_doubt("TOOL_BROKE_OFF", error.to_string()),
-        },
-        error => in_doubt("TOOL_FAILED", error.to_string()),
+        ServiceError::TransportSend(_) => Failure::in_doubt("TOOL_BROKE_OFF", error.to_string()),
+        error => Failure::in_doubt("TOOL_FAILED", error.to_string()),
     }
+}
+
+/// The failure of a request that had no credentials, or whose credentials the server rejected.
+pub fn credentials_failure(error: &HttpError) -> Option<Failure> {
+    if let Some(missing) = http_client::missing_credentials(error) {
+        return Some(missing.failure());
+    }
+    let is_forbidden = matches!(error, HttpError::InsufficientScope(_))
+        || matches!(error, HttpError::UnexpectedServerResponse(it) if it.starts_with("HTTP 403"));
+    (is_forbidden || http_client::is_unauthorised(error)).then(|| {
+        let message =
+            "the MCP server requires valid credentials: check the token or OAuth settings";
+        Failure::permanent("TOOL_UNAUTHORIZED", message)
+    })
 }
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "after any other error, nobody knows what was done"
+    reason = "after any other error, the outcome is unknown"
 )]
-fn over_http(error: &StreamableHttpError<reqwest::Error>) -> Reply {
+fn over_http(error: &HttpError) -> Failure {
     match error {
-        StreamableHttpError::Client(error) if error.is_connect() => {
-            let message = format!("the MCP server is not reached: {}", remote::reason(error));
-            Reply::Error(Failure::transient("TOOL_UNREACHABLE", message))
+        HttpError::Client(error) if error.is_connect() => {
+            let message = format!("cannot reach the MCP server: {}", remote::reason(error));
+            Failure::transient("TOOL_UNREACHABLE", message)
         }
-        StreamableHttpError::Client(error) => in_doubt("TOOL_BROKE_OFF", remote::reason(error)),
-        StreamableHttpError::ResponseBodyTooLarge { max_size } => {
-            too_large(&format!("more than {max_size}"))
-        }
-        StreamableHttpError::HttpStatus(answered)
-            if answered.status == StatusCode::TOO_MANY_REQUESTS.as_u16() =>
+        HttpError::SessionExpired => Failure::transient(
+            "TOOL_UNREACHABLE",
+            "the MCP server rejects every new session",
+        ),
+        HttpError::Client(error) => Failure::in_doubt("TOOL_BROKE_OFF", remote::reason(error)),
+        HttpError::ResponseBodyTooLarge { max_size } => too_large(&format!("more than {max_size}")),
+        HttpError::HttpStatus(response)
+            if response.status == StatusCode::TOO_MANY_REQUESTS.as_u16() =>
         {
-            let message = "the MCP server has too much to do";
-            Reply::Error(Failure::transient("TOOL_BUSY", message))
+            Failure::transient("TOOL_BUSY", "the MCP server limits the rate of requests")
         }
-        StreamableHttpError::Sse(_) => in_doubt("TOOL_BROKE_OFF", "the answer broke off"),
-        error => in_doubt("TOOL_BROKE_OFF", error.to_string()),
+        HttpError::Sse(_) => Failure::in_doubt("TOOL_BROKE_OFF", "the response was interrupted"),
+        error => Failure::in_doubt("TOOL_BROKE_OFF", error.to_string()),
     }
-}
-
-/// The structured result, or the texts and all other content if there is none.
-fn output(result: CallToolResult) -> Value {
-    if let Some(structured) = result.structured_content {
-        return structured;
-    }
-    let text = text(&result);
-    let is_text = |block: &ContentBlock| block.as_text().is_some();
-    let others: Vec<&ContentBlock> = result.content.iter().filter(|it| !is_text(it)).collect();
-    if others.is_empty() {
-        json!({ "text": text })
-    } else {
-        json!({ "text": text, "content": others })
-    }
-}
-
-fn text(result: &CallToolResult) -> String {
-    let texts = result.content.iter().filter_map(ContentBlock::as_text);
-    let texts: Vec<&str> = texts.map(|it| it.text.as_str()).collect();
-    texts.join("\n")
 }

@@ -29,7 +29,9 @@ impl Faulty {
             command: command.map(str::to_owned).into(),
             environment: std::collections::BTreeMap::new(),
         });
-        let offered = import::ask(server).await.unwrap();
+        let offered = import::ask(server, import::Timeouts::default())
+            .await
+            .unwrap();
         assert!(offered.found.left_out.is_empty(), "{offered:?}");
         Self {
             served: Served::with(offered.found.tools).await,
@@ -76,7 +78,7 @@ async fn a_tool_that_hangs_may_have_acted_and_holds_up_no_other() {
         served.call("works")
     );
     assert_eq!(worked, text("done"));
-    let expected = Failure::in_doubt("TOOL_TIMEOUT", "the tool did not answer in time");
+    let expected = Failure::in_doubt("TOOL_TIMEOUT", "the tool did not respond in time");
     assert_eq!(failure(hung), expected);
     faulty.still_works(&["hangs", "works", "cancelled"]).await;
 }

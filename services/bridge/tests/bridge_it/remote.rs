@@ -54,7 +54,7 @@ impl Server {
 }
 
 async fn answer(Json(asked): Json<Value>) -> Response {
-    let flood = || "x".repeat(20_000_000);
+    let flood = || "x".repeat(30_000_000);
     let text = |text: String| json!({ "content": [{ "type": "text", "text": text }] });
     let result = match (asked["method"].as_str(), asked["params"]["name"].as_str()) {
         (Some("initialize"), _) => json!({
@@ -95,7 +95,9 @@ async fn a_server_elsewhere_may_flood_ask_and_go_away_too() {
         private: true,
         ..Remote::default()
     });
-    let offered = import::ask(reached.clone()).await.unwrap();
+    let offered = import::ask(reached.clone(), import::Timeouts::default())
+        .await
+        .unwrap();
     let bridge = Served::with(offered.found.tools).await;
     for (action, expected) in [
         ("floods", "OUTPUT_TOO_LARGE"),
@@ -136,7 +138,10 @@ async fn a_server_elsewhere_may_flood_ask_and_go_away_too() {
         ("TOOL_UNREACHABLE", false)
     );
     // Addresses of such servers often hold a secret.
-    let unreached = import::ask(reached).await.unwrap_err().to_string();
+    let unreached = import::ask(reached, import::Timeouts::default())
+        .await
+        .unwrap_err()
+        .to_string();
     for told in [message, unreached] {
         assert!(!told.contains("secret"), "{told}");
     }

@@ -41,7 +41,7 @@ call() {
         echo '{"jsonrpc":"2.0","method":"notifications/tools/list_changed"}'
         text "done"
         ;;
-    floods) text "$(head -c 20000000 /dev/zero | tr '\0' x)" ;;
+    floods) text "$(head -c 30000000 /dev/zero | tr '\0' x)" ;;
     asks)
         ask elicitation/create '{"message":"Really?","requestedSchema":{"type":"object","properties":{}}}'
         person=$said

@@ -1,138 +1,230 @@
-//! A call: an intent with a plan of one step, and its outcome.
+//! A call: an intent, the wait for its outcome, and the record that the caller has received it.
 //!
-//! A client may give up early, lose an answer or repeat a call. Calls of an action that changes something
-//! therefore have an idempotency key that follows from the caller and the arguments. They are the same
-//! execution, whichever of them gets the answer.
+//! A client may time out, lose a response or repeat a call. An identical call therefore joins the earlier
+//! execution until its result is collected, and is a new call after that.
 
-use std::time::Duration;
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use contracts::{
     canonical::Digest,
     event::EventName,
+    events::intake::CallerState,
     ids::ExecutionId,
     manifest::Effect,
     operations::{
         action::ActionSummary,
-        execution::{CancelInput, CancelOutput, GetInput, GetOutput},
-        explanation::Explained,
-        intent::SubmitOutput,
+        execution::{GetInput, GetOutput, StepStatus},
+        explanation::Standing,
+        intent::{Join, SubmitOutput},
     },
-    plan::{Finding, Status},
+    plan::Mode,
     position::Positions,
+    progress::StepProgress,
     registry::OperationName,
 };
+use futures::{Stream, StreamExt as _, stream};
 use rmcp::{
     ErrorData, RoleServer,
-    model::{
-        CallToolResponse, CallToolResult, ContentBlock, CreateTaskResult, DetailedTask,
-        GetTaskResult, ProgressNotificationParam, Task, TaskPayload, TaskStatus,
-    },
+    model::{ProgressNotificationParam, ProtocolVersion},
     service::RequestContext,
 };
 use serde_json::{Map, Value, json};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::sync::CancellationToken;
 
-use super::tools::{CALL_ID, refused};
-use crate::{api::Api, failure::Failure, feed::Feed, install::random_text};
+use super::{
+    catalogue::protocol_error,
+    requests::{self, Requests, SessionKey},
+    result::{self, STEP},
+};
+use crate::{
+    api::Api,
+    failure::Failure,
+    feed::{Feed, Item},
+};
 
-/// The longest time that a call waits for its outcome. Usual clients give up after a minute.
-const WAIT: Duration = Duration::from_secs(45);
+/// How long a call waits for an approver, a hold or a worker. Some clients time out after five seconds.
+pub const WAIT_S_DEFAULT: u64 = 3;
+pub const WAIT_S_MAX: u64 = 3600;
 
-/// The time after which a client asks for a task again.
-const ASK_AGAIN_MS: u64 = 2_000;
+/// How long a call waits for the services, or for a running plan. Most clients time out after a minute.
+const WORK_WAIT: Duration = Duration::from_secs(45);
 
-/// The id of the only step.
-const STEP: &str = "call";
+/// The pause before a feed that could not be opened is tried again.
+const FEED_RETRY: Duration = Duration::from_millis(250);
 
-/// The place of a call's arguments in its plan.
-const ARGUMENTS: &str = "/steps/0/with";
+/// The argument with a caller's own idempotency key. It is accepted but not listed, because strict function
+/// calling would force a model to invent one.
+pub const CALL_ID: &str = "_callId";
 
 /// The channel of intents that come from agents.
 pub const CHANNEL: &str = "mcp";
 
-/// A request, and who asked.
-pub struct Asked {
+/// A request, and its caller.
+pub struct Request {
     pub api: Api,
     pub context: RequestContext<RoleServer>,
+    /// Absent if the transport cannot tell which request a cancellation means.
+    pub session: Option<SessionKey>,
+    pub requests: Arc<Requests>,
+    /// Set over HTTP. It is cancelled when the server stops.
+    pub server_stop: Option<CancellationToken>,
+    pub console_url: String,
+    pub received: Instant,
+    pub wait: Duration,
 }
 
-impl Asked {
-    /// Calls an action. The answer is its output, the reason why there is none, or a handle while
-    /// somebody has to decide.
-    pub async fn action(
+/// An intent to submit.
+pub struct Intent {
+    pub text: String,
+    pub draft: Value,
+    pub mode: Option<Mode>,
+    pub repetition: Repetition,
+    pub patience: Patience,
+}
+
+/// What an identical request means.
+pub enum Repetition {
+    /// It is a new request.
+    New,
+    Joins(Join),
+    /// It is the same request for ever.
+    Keyed(String),
+}
+
+/// How long a request waits while the execution is being worked on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Patience {
+    /// As long as the tool runs, like a direct call.
+    Tool,
+    /// Up to [`WORK_WAIT`].
+    Plan,
+    /// No longer than for an approval.
+    Brief,
+}
+
+pub enum Outcome {
+    /// The control plane did not accept the intent, for this reason.
+    Rejected(String),
+    /// The execution, finished or not.
+    Execution {
+        output: Box<GetOutput>,
+        /// Whether an earlier request started it.
+        is_repeated: bool,
+    },
+}
+
+impl Request {
+    /// Calls an action. The arguments are data, whatever their field names are.
+    pub async fn call_action(
         &self,
         action: &ActionSummary,
         mut arguments: Map<String, Value>,
-    ) -> Result<CallToolResponse, ErrorData> {
-        let call_id = arguments.remove(CALL_ID);
+    ) -> Result<Outcome, ErrorData> {
+        let is_own = action.input.pointer("/properties/_callId").is_some();
+        let call_id = (!is_own).then(|| take_call_id(&mut arguments)).flatten();
+        let mut inputs = Value::Object(arguments);
+        if has_plan_syntax(&inputs) {
+            inputs = json!({ "$literal": inputs });
+        }
         // The plan names the version that was described to the caller.
         let uses = format!("{}@{}/{}", action.skill_key, action.version, action.action);
-        let draft = json!({ "steps": [{ "id": STEP, "uses": uses, "with": arguments }] });
-        let text = format!("An agent calls `{}`.", action.uses);
-        let key = if action.effect == Effect::Read {
-            random_text()
-        } else {
-            key(&draft, call_id.as_ref())?
+        let draft = json!({ "steps": [{ "id": STEP, "uses": uses, "with": inputs }] });
+        let repetition = match call_id {
+            _ if action.effect == Effect::Read => Repetition::Joins(Join::IfApprovalRequired),
+            Some(id) => Repetition::keyed("mcp", &json!({ "draft": draft, "callId": id }))?,
+            None => Repetition::Joins(Join::Always),
         };
-        self.intent(&text, &draft, &key, None).await
+        self.submit(Intent {
+            text: format!("An agent calls `{}`.", action.uses),
+            draft,
+            mode: None,
+            repetition,
+            patience: Patience::Tool,
+        })
+        .await
     }
 
     /// Submits an intent and waits for its outcome.
-    pub async fn intent(
-        &self,
-        text: &str,
-        draft: &Value,
-        key: &str,
-        mode: Option<&str>,
-    ) -> Result<CallToolResponse, ErrorData> {
-        let mut body = json!({
-            "workspaceId": self.api.workspace, "text": text, "channelKey": CHANNEL, "draft": draft,
-        });
-        if let (Some(mode), Some(members)) = (mode, body.as_object_mut()) {
-            members.insert("mode".to_owned(), json!(mode));
-        }
-        let asked = self
-            .api
-            .ask_once(OperationName::IntentSubmit, &body, Some(key));
-        let submitted: SubmitOutput = match asked.await {
-            Ok(submitted) => submitted,
-            Err(Failure::Refused(refusal)) => return Ok(failed(&refusal.explained()).into()),
-            Err(failure) => return Err(refused(&failure)),
+    pub async fn submit(&self, intent: Intent) -> Result<Outcome, ErrorData> {
+        let (join, key) = match &intent.repetition {
+            Repetition::New => (None, None),
+            Repetition::Joins(join) => (Some(*join), None),
+            Repetition::Keyed(key) => (None, Some(key.as_str())),
         };
-        let takes_tasks = self.context.client_capabilities();
-        let takes_tasks = takes_tasks.is_some_and(|client| client.supports_tasks());
-        let position = self.follow(submitted.execution_id, takes_tasks).await;
-        let output = self.get(submitted.execution_id, position).await?;
-        match outcome(&output) {
-            Some(result) => Ok(result.into()),
-            None if takes_tasks => Ok(CallToolResponse::Task(CreateTaskResult::new(task(&output)))),
-            None => Ok(waiting(&output).into()),
+        let mut body = json!({
+            "workspaceId": self.api.workspace, "text": intent.text, "channelKey": CHANNEL,
+            "mode": intent.mode, "join": join,
+        });
+        if let Value::Object(fields) = &mut body {
+            fields.retain(|_, value| !value.is_null());
+            fields.insert("draft".to_owned(), intent.draft);
         }
-    }
-
-    /// Waits until the execution ends, and tells about its progress. With `until_blocked`, a person who is
-    /// asked ends the wait too. Returns the position of the last event.
-    async fn follow(&self, execution: ExecutionId, until_blocked: bool) -> Option<Positions> {
-        let until = Instant::now() + WAIT;
-        let mut feed = Feed::of(&self.api, execution);
-        let mut number = 0_u32;
-        // A feed that breaks off for good tells nothing more than the time that is over.
-        while let Ok(Ok(Some(event))) = timeout_at(until, feed.next()).await {
-            number += 1;
-            self.progress(number, event.name()).await;
-            if until_blocked && event.known() == Some(EventName::StepBlocked) {
-                break;
+        let submitted = self.api.ask_once(OperationName::IntentSubmit, &body, key);
+        let submitted: SubmitOutput = match submitted.await {
+            Ok(submitted) => submitted,
+            Err(Failure::Refused(refusal)) => return Ok(Outcome::Rejected(refusal.explained())),
+            Err(failure) => return Err(protocol_error(&failure)),
+        };
+        drop(body);
+        let is_joined = submitted.joined == Some(true);
+        let id = submitted.execution_id;
+        let output = self.wait_for(id, intent.patience, !is_joined).await?;
+        let is_repeated = is_joined || (key.is_some() && output.execution.collected_at.is_some());
+        // A result that no later request can join needs no record.
+        let is_joinable = match intent.repetition {
+            Repetition::New => false,
+            Repetition::Joins(Join::IfApprovalRequired) => {
+                output.execution.requires_approval == Some(true)
             }
+            Repetition::Joins(Join::Always) | Repetition::Keyed(_) => true,
+        };
+        if is_joinable {
+            self.collect(&output).await;
         }
-        feed.position()
+        Ok(Outcome::Execution {
+            output: Box::new(output),
+            is_repeated,
+        })
     }
 
-    async fn progress(&self, number: u32, message: &str) {
-        if let Some(token) = self.context.meta.get_progress_token() {
-            let told = ProgressNotificationParam::new(token, f64::from(number));
-            let told = told.with_message(message);
-            // Progress is a courtesy: the answer comes in any case.
-            let _ = self.context.peer.notify_progress(told).await;
+    /// Waits until the execution ends or the time is over. Fails if the caller has gone in the meantime.
+    pub async fn wait_for(
+        &self,
+        id: ExecutionId,
+        patience: Patience,
+        is_started: bool,
+    ) -> Result<GetOutput, ErrorData> {
+        if let Some(session) = &self.session {
+            let request = (session, &self.context.id);
+            self.requests.add(&self.api, request, id, is_started).await;
+        }
+        let followed = self.follow(id, patience, is_started);
+        let Some(output) = self.context.ct.run_until_cancelled(followed).await else {
+            self.abandon(id, is_started).await;
+            return Err(ErrorData::internal_error("the request was cancelled", None));
+        };
+        let output = output?;
+        let record = &output.execution;
+        if record.status.is_terminal() {
+            self.requests.finish(id);
+        } else if record.caller_disconnected_at.is_some() && self.is_requester(&output) {
+            requests::report(&self.api, id, CallerState::Waiting).await;
+        }
+        Ok(output)
+    }
+
+    /// Records that the caller receives this result. An unknown outcome is never collected, so that an
+    /// identical call cannot repeat the effect by accident.
+    pub async fn collect(&self, output: &GetOutput) {
+        let record = &output.execution;
+        if record.status.is_terminal()
+            && record.collected_at.is_none()
+            && !result::is_unknown(output)
+            && self.is_requester(output)
+            && !self.context.ct.is_cancelled()
+        {
+            requests::report(&self.api, record.execution_id, CallerState::Collected).await;
         }
     }
 
@@ -146,160 +238,203 @@ impl Asked {
             include_payloads: Some(true),
             at_least,
         };
-        let got = self.api.ask(OperationName::ExecutionGet, &input).await;
-        got.map_err(|failure| refused(&failure))
+        let output = self.api.ask(OperationName::ExecutionGet, &input).await;
+        output.map_err(|failure| match &failure {
+            Failure::Refused(refusal) if matches!(refusal.status, 403 | 404) => {
+                ErrorData::invalid_params(failure.to_string(), None)
+            }
+            Failure::Refused(_)
+            | Failure::Unreachable { .. }
+            | Failure::Unsuccessful(_)
+            | Failure::Usage(_)
+            | Failure::Undecided(_)
+            | Failure::Interrupted
+            | Failure::Other(_) => {
+                let message = format!(
+                    "cannot read execution {execution_id}, which may still run: {failure}. Call \
+                     `wait_for_result` with this id later."
+                );
+                ErrorData::internal_error(message, None)
+            }
+        })
     }
 
-    pub async fn task(&self, id: &str) -> Result<GetTaskResult, ErrorData> {
-        let output = self.get(execution(id)?, None).await?;
-        let failure = output.execution.failure.as_ref();
-        let is_cancelled = failure.is_some_and(|failure| failure.code == "CANCELLED");
-        let payload = match outcome(&output).map(serde_json::to_value) {
-            Some(_) if is_cancelled => TaskPayload::Cancelled,
-            Some(Ok(Value::Object(result))) => TaskPayload::Completed { result },
-            Some(_) | None => TaskPayload::Working,
+    pub fn supports_tasks(&self) -> bool {
+        let client = self.context.client_capabilities();
+        client.is_some_and(|client| client.supports_tasks())
+    }
+
+    fn is_requester(&self, output: &GetOutput) -> bool {
+        let actor = output.execution.actor.as_ref();
+        actor.is_some_and(|actor| *actor.person() == self.api.principal)
+    }
+
+    async fn follow(
+        &self,
+        id: ExecutionId,
+        patience: Patience,
+        is_started: bool,
+    ) -> Result<GetOutput, ErrorData> {
+        let wait_until = self.received + self.wait;
+        let work_until = wait_until.max(self.received + WORK_WAIT);
+        let mut check_at = wait_until;
+        let mut items = pin!(items(&self.api, id));
+        let (mut position, mut events) = (None, 0_u32);
+        let mut reported = f64::NEG_INFINITY;
+        loop {
+            let item = tokio::select! {
+                item = items.next() => item,
+                () = sleep_until(check_at) => None,
+            };
+            match item {
+                Some((Item::Progress(progress), _)) => {
+                    // A retried step begins again, but progress must increase.
+                    let done = progress.progress.as_f64().unwrap_or_default();
+                    if patience != Patience::Plan && done > reported {
+                        reported = done;
+                        self.forward(done, progress).await;
+                    }
+                    continue;
+                }
+                Some((Item::Event(event), reached)) => {
+                    position = reached;
+                    if patience == Patience::Plan {
+                        events += 1;
+                        let name = event.name().to_owned();
+                        self.notify(f64::from(events), None, Some(name)).await;
+                    }
+                    let is_task = is_started
+                        && event.known() == Some(EventName::StepBlocked)
+                        && self.supports_tasks();
+                    if is_task {
+                        return self.get(id, position).await;
+                    }
+                    if !event.is_end() && Instant::now() < wait_until {
+                        continue;
+                    }
+                }
+                None => {}
+            }
+            let output = self.get(id, position.clone()).await?;
+            let now = Instant::now();
+            check_at = match activity(&output) {
+                Activity::Ended => return Ok(output),
+                _ if now < wait_until => wait_until,
+                Activity::ToolRuns if patience == Patience::Tool => now + WORK_WAIT,
+                Activity::ToolRuns | Activity::ServicesWork
+                    if patience != Patience::Brief && now < work_until =>
+                {
+                    work_until
+                }
+                Activity::ToolRuns | Activity::ServicesWork | Activity::Delayed => {
+                    return Ok(output);
+                }
+            };
+        }
+    }
+
+    /// Handles a request whose caller cancelled it or disconnected.
+    async fn abandon(&self, id: ExecutionId, is_started: bool) {
+        // Over standard input, the cancellation or the end of the session says what happened.
+        let Some(stop) = &self.server_stop else {
+            return;
         };
-        Ok(GetTaskResult::new(DetailedTask::new(
-            task(&output),
-            payload,
+        // Since this version of the protocol, a client cancels a request by closing its stream.
+        let version = self.context.protocol_version();
+        let is_cancel =
+            version.is_some_and(|it| it.as_str() >= ProtocolVersion::V_2026_07_28.as_str());
+        if is_cancel && is_started && !stop.is_cancelled() {
+            let reason = "the MCP client cancelled the call by closing its stream".to_owned();
+            requests::log_failure(requests::cancel(&self.api, id, reason).await);
+        } else {
+            requests::report(&self.api, id, CallerState::Disconnected).await;
+        }
+    }
+
+    async fn forward(&self, done: f64, progress: StepProgress) {
+        let total = progress.total.and_then(|total| total.as_f64());
+        self.notify(done, total, progress.message).await;
+    }
+
+    async fn notify(&self, done: f64, total: Option<f64>, message: Option<String>) {
+        if let Some(token) = self.context.meta.get_progress_token() {
+            let mut progress = ProgressNotificationParam::new(token, done);
+            (progress.total, progress.message) = (total, message);
+            // The response is sent whether or not the client accepts progress.
+            let _ = self.context.peer.notify_progress(progress).await;
+        }
+    }
+}
+
+impl Repetition {
+    /// The key of a request with a [`CALL_ID`]. The control plane keeps the keys of each caller apart.
+    pub fn keyed(prefix: &str, request: &Value) -> Result<Self, ErrorData> {
+        let digest = Digest::of_json(request);
+        let invalid =
+            |error| ErrorData::invalid_params(format!("invalid arguments: {error}"), None);
+        Ok(Self::Keyed(format!(
+            "{prefix}-{}",
+            digest.map_err(invalid)?
         )))
     }
+}
 
-    pub async fn cancel(&self, id: &str) -> Result<(), ErrorData> {
-        let input = CancelInput {
-            execution_id: execution(id)?,
-            cancelled_by: self.api.principal.clone(),
-            reason: Some("the agent cancelled its task".to_owned()),
-        };
-        let asked = self.api.ask(OperationName::ExecutionCancel, &input).await;
-        let _: CancelOutput = asked.map_err(|failure| refused(&failure))?;
-        Ok(())
+/// Removes the [`CALL_ID`]. Models send `null` or an empty string for a field that they do not need.
+pub fn take_call_id(arguments: &mut Map<String, Value>) -> Option<Value> {
+    let id = arguments.shift_remove(CALL_ID)?;
+    (!id.is_null() && id != "").then_some(id)
+}
+
+/// Returns whether a plan would read any field as an instruction.
+fn has_plan_syntax(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(has_plan_syntax),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, value)| name.starts_with('$') || has_plan_syntax(value)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
     }
 }
 
-/// The idempotency key of a call, which is the same for the same arguments. The control plane keeps the
-/// keys of each caller apart.
-fn key(draft: &Value, call_id: Option<&Value>) -> Result<String, ErrorData> {
-    let digest = Digest::of_json(&json!({ "draft": draft, "callId": call_id }));
-    let unfit =
-        |error| ErrorData::invalid_params(format!("the arguments are not read: {error}"), None);
-    Ok(format!("mcp-{}", digest.map_err(unfit)?))
-}
-
-fn execution(id: &str) -> Result<ExecutionId, ErrorData> {
-    id.parse()
-        .map_err(|_| ErrorData::invalid_params(format!("`{id}` is no execution"), None))
-}
-
-/// The answer to a call whose execution has ended. `None` while it has not.
-pub fn outcome(output: &GetOutput) -> Option<CallToolResult> {
-    let record = &output.execution;
-    match record.status {
-        Status::Completed => {
-            // Only a call of one action has its output as its answer.
-            let is_call = record.steps.as_ref().is_some_and(|steps| steps.len() == 1);
-            let mut values = output.values.iter().flatten();
-            let value = values.find(|it| is_call && it.step_id.as_str() == STEP);
-            let value = value.and_then(|it| it.output.clone());
-            Some(match value {
-                Some(value) => CallToolResult::structured(value),
-                None => CallToolResult::structured(summary(output)),
-            })
+/// The messages of an execution's feed, each with the position that it has reached. A feed that cannot be
+/// opened, for example because the caller has too many, is tried again.
+fn items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Positions>)> {
+    stream::unfold(Feed::with_progress(api, id), move |mut feed| async move {
+        loop {
+            if let Ok(Some(item)) = feed.next_item().await {
+                let position = feed.position();
+                return Some(((item, position), feed));
+            }
+            sleep(FEED_RETRY).await;
+            feed = Feed::with_progress(api, id);
         }
-        Status::Failed | Status::Rejected => Some(failed(&told(output))),
-        Status::Received
-        | Status::AwaitingDraft
-        | Status::Drafted
-        | Status::Compiled
-        | Status::Verified
-        | Status::Running
-        | Status::Blocked
-        | Status::Paused
-        | Status::Stopping
-        | Status::Corrupt => None,
-    }
-}
-
-/// The sentences that say how an execution stands, each with what would move it.
-fn reasons(output: &GetOutput) -> impl Iterator<Item = &Explained> {
-    output.explanation.iter().flatten()
-}
-
-fn failed(words: &str) -> CallToolResult {
-    CallToolResult::error(vec![ContentBlock::text(words)])
-}
-
-/// The reason why an execution has not done what was asked, in words that a model can act on.
-fn told(output: &GetOutput) -> String {
-    let record = &output.execution;
-    let findings: Vec<&Finding> = record.findings.iter().flatten().collect();
-    let mut lines: Vec<String> = Vec::new();
-    if findings.is_empty() {
-        for reason in reasons(output) {
-            lines.push(reason.text.clone());
-            lines.extend(reason.next.clone());
-        }
-    } else {
-        lines.push("Nothing was done, because of these faults:".to_owned());
-        // A caller of one tool knows nothing of steps.
-        let told = findings.iter().map(|finding| {
-            let path = finding
-                .path
-                .strip_prefix(ARGUMENTS)
-                .unwrap_or(&finding.path);
-            format!("- `{path}`: {} ({})", finding.message, finding.code)
-        });
-        lines.extend(told);
-    }
-    lines.push(format!(
-        "This is on the record as execution {}.",
-        record.execution_id
-    ));
-    lines.join("\n")
-}
-
-/// The answer to a call that has no outcome yet, for a client that knows no tasks.
-fn waiting(output: &GetOutput) -> CallToolResult {
-    let record = &output.execution;
-    let reasons: Vec<&str> = reasons(output).map(|it| it.text.as_str()).collect();
-    let id = record.execution_id;
-    let text = format!(
-        "This has not happened yet. {}\nAsk for the outcome later with `get_execution` and the id {id}. \
-         Do not call the tool again.",
-        reasons.join(" ")
-    );
-    let mut result = CallToolResult::success(vec![ContentBlock::text(text)]);
-    result.structured_content = None;
-    result
-}
-
-/// An execution as an answer to whoever asks for it by its id.
-pub fn summary(output: &GetOutput) -> Value {
-    let record = &output.execution;
-    let outputs = output.values.iter().flatten();
-    let outputs = outputs.filter_map(|it| Some((it.step_id.to_string(), it.output.clone()?)));
-    json!({
-        "executionId": record.execution_id,
-        "status": record.status,
-        "verdict": record.verdict,
-        "riskTier": record.risk_tier,
-        "outputs": outputs.collect::<Map<_, _>>(),
-        "explanation": output.explanation,
-        "findings": record.findings,
     })
 }
 
-fn task(output: &GetOutput) -> Task {
+/// What an execution is doing, as far as that decides how long a request waits.
+enum Activity {
+    Ended,
+    ToolRuns,
+    ServicesWork,
+    /// It waits for approvers, a hold, a worker or a message from outside.
+    Delayed,
+}
+
+fn activity(output: &GetOutput) -> Activity {
     let record = &output.execution;
-    let task = Task::new(
-        record.execution_id.to_string(),
-        TaskStatus::Working,
-        record.created_at.to_string(),
-        record.updated_at.to_string(),
-    );
-    let task = task.with_poll_interval_ms(ASK_AGAIN_MS);
-    match reasons(output).next() {
-        Some(reason) => task.with_status_message(reason.text.clone()),
-        None => task,
+    if record.status.is_terminal() {
+        return Activity::Ended;
+    }
+    let is_delay = |kind| {
+        use Standing::{Approval, Completion, Draft, Held, Paused, Start, Worker};
+        [Paused, Held, Approval, Draft, Start, Worker, Completion].contains(&kind)
+    };
+    let mut steps = record.steps.iter().flatten();
+    if result::reasons(output).any(|reason| is_delay(reason.kind)) {
+        Activity::Delayed
+    } else if steps.any(|step| step.status == StepStatus::Started) {
+        Activity::ToolRuns
+    } else {
+        Activity::ServicesWork
     }
 }

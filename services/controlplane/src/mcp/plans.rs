@@ -1,159 +1,248 @@
-//! Tools for whole plans: to submit one, to preview its verdict, to look an execution up.
+//! The built-in tools: submit a plan, preview its verdict, and get the result of an execution.
+//!
+//! Their schemas convert to the strict mode of function calling, which has no open objects and sends `null`
+//! for optional fields.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
-use contracts::{canonical::Digest, draft::Draft};
+use contracts::{
+    ids::ExecutionId,
+    operations::intent::Join,
+    plan::{Mode, Status},
+};
 use rmcp::{
     ErrorData,
-    model::{CallToolResponse, CallToolResult, Tool, ToolAnnotations},
+    model::{CallToolResponse, CreateTaskResult, ErrorCode, Tool, ToolAnnotations},
 };
 use serde_json::{Map, Value, json};
 
 use super::{
-    call::{Asked, outcome, summary},
-    tools::CALL_ID,
+    call::{CALL_ID, Intent, Outcome, Patience, Repetition, Request, take_call_id},
+    catalogue,
+    result::{self, Response},
 };
-use crate::install::random_text;
 
 const SUBMIT: &str = "submit_plan";
 const PREVIEW: &str = "preview_plan";
 const GET: &str = "get_execution";
+const WAIT: &str = "wait_for_result";
 
-pub fn tools() -> [Tool; 3] {
-    let plan = |properties: Value| {
-        let mut schema = json!({
-            "type": "object",
-            "properties": {
-                "text": {
-                    "type": "string",
-                    "minLength": 1,
-                    "description": "What is to be achieved, in words. Whoever approves it reads this.",
-                },
-                "plan": { "$ref": "#/$defs/Draft" },
-            },
-            "required": ["text", "plan"],
+/// The longest wait that a model may request. Most clients time out after a minute.
+const WAIT_S_MAX: u64 = 50;
+
+const PLAN_FORMAT: &str = "The plan as JSON: {\"steps\": [{\"id\": \"order\", \"uses\": \"<tool name>\", \
+    \"with\": {<arguments>}}, ...]}. In `with`, {\"$from\": \"/steps/<id>/output/<pointer>\"} stands for a \
+    part of an earlier output, and {\"$literal\": ...} for data whose field names begin with `$`. Optional \
+    fields of a step: `needs` (ids of steps that must complete first), `when` (a CEL condition such as \
+    `steps.order.output.amount > 100`), `forEach` (a list; {\"$item\": \"/<pointer>\"} reads the item) and \
+    `compensate` (`uses` and `with` of a step that reverses it if the plan fails). Independent steps run \
+    in parallel.";
+
+type Arguments = Map<String, Value>;
+
+pub fn tools() -> [Tool; 4] {
+    let plan = || {
+        let plan = json!({
+            "description": PLAN_FORMAT,
+            "anyOf": [{ "type": "string" }, { "type": "object", "properties": {} }],
         });
-        let draft = Draft::schema();
-        if let Some(members) = schema.as_object_mut() {
-            members.insert("$defs".to_owned(), definitions(draft));
-            if let (Some(Value::Object(known)), Value::Object(more)) =
-                (members.get_mut("properties"), properties)
-            {
-                known.extend(more);
-            }
-        }
-        object(schema)
+        let text =
+            json!({ "type": "string", "description": "The goal, in words. Approvers read this." });
+        schema(&json!({ "text": text, "plan": plan }), &["text", "plan"])
     };
-    let call_id = json!({ CALL_ID: {
-        "type": "string",
-        "description": "The same plan counts as one. Give another text here only to run it once more.",
-    } });
-    let id = json!({
-        "type": "object",
-        "properties": { "executionId": { "type": "string" } },
-        "required": ["executionId"],
+    let id = json!({ "type": "string", "description": "The execution id of a pending call." });
+    let seconds = json!({
+        "type": ["integer", "null"],
+        "description": "How long to wait, up to 50. Omit it unless you know the client's timeout.",
     });
+    let reads = || ToolAnnotations::new().read_only(true);
     [
         Tool::new(
             SUBMIT,
-            "Runs several steps as one plan. Each step uses an action as `skill.key/action`, which is the \
-             title of its tool, and may take outputs of earlier steps by \
-             `{\"$from\": \"/steps/<id>/output/<pointer>\"}`. A step whose `when` is false, such as \
-             `steps.<id>.output.amount > 100`, is skipped. A faulty plan is refused with all its faults.",
-            plan(call_id),
+            "Run several tool calls as one plan, so that policy and approvers evaluate them together. An \
+             invalid plan is rejected with all its errors.",
+            plan(),
         )
-        .with_annotations(ToolAnnotations::new().read_only(false).idempotent(true)),
+        .with_annotations(ToolAnnotations::new().read_only(false)),
         Tool::new(
             PREVIEW,
-            "Tells what policy says of a plan: whether it may run by itself, waits for a person, or is \
-             blocked. Nothing of it runs.",
-            plan(json!({})),
+            "Return the policy verdict for a plan without running it: allowed, requires approval, or \
+             blocked.",
+            plan(),
         )
-        .with_annotations(ToolAnnotations::new().read_only(true)),
+        .with_annotations(reads()),
         Tool::new(
             GET,
-            "Tells how an execution stands: its outputs once it is completed, and otherwise what it waits \
-             for.",
-            object(id),
+            "Return the status of an execution, its outputs so far, and what it is waiting for.",
+            schema(&json!({ "executionId": id }), &["executionId"]),
         )
-        .with_annotations(ToolAnnotations::new().read_only(true)),
+        .with_annotations(reads()),
+        Tool::new(
+            WAIT,
+            "Wait a few seconds for a pending call, and return its result if it has finished. This never \
+             runs the call again.",
+            schema(
+                &json!({ "executionId": id, "waitSeconds": seconds }),
+                &["executionId"],
+            ),
+        )
+        .with_annotations(reads()),
     ]
 }
 
-fn object(schema: Value) -> Arc<Map<String, Value>> {
-    match schema {
-        Value::Object(schema) => Arc::new(schema),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-            Arc::default()
-        }
-    }
+fn schema(properties: &Value, required: &[&str]) -> Arc<Arguments> {
+    let schema = json!({ "type": "object", "properties": properties, "required": required });
+    Arc::new(schema.as_object().cloned().unwrap_or_default())
 }
 
-/// The definitions of a schema, with the schema itself as one of them.
-fn definitions(mut draft: Value) -> Value {
-    let mut all = Map::new();
-    if let Value::Object(members) = &mut draft {
-        if let Some(Value::Object(definitions)) = members.remove("$defs") {
-            all = definitions;
-        }
-        members.remove("$schema");
-        members.remove("$id");
-    }
-    all.insert("Draft".to_owned(), draft);
-    Value::Object(all)
+pub fn is_built_in(name: &str) -> bool {
+    [SUBMIT, PREVIEW, GET, WAIT].contains(&name)
 }
 
-/// Answers a call of one of these tools. `None` if it is another tool.
+/// Calls a built-in tool. Invalid arguments give an error result, which a model can read and correct.
 pub async fn call(
-    asked: &Asked,
+    request: Request,
     name: &str,
-    arguments: &Map<String, Value>,
-) -> Option<Result<CallToolResponse, ErrorData>> {
-    match name {
-        SUBMIT => Some(submit(asked, arguments).await),
-        PREVIEW => Some(preview(asked, arguments).await),
-        GET => Some(get(asked, arguments).await),
-        _ => None,
-    }
+    arguments: Arguments,
+) -> Result<CallToolResponse, ErrorData> {
+    let response = match name {
+        SUBMIT => submit(&request, arguments, None).await,
+        PREVIEW => submit(&request, arguments, Some(Mode::Observe)).await,
+        GET => get(&request, &arguments).await,
+        _ => wait(request, &arguments).await,
+    };
+    response.or_else(|error| {
+        if error.code == ErrorCode::INVALID_PARAMS {
+            Ok(result::error(error.message).into())
+        } else {
+            Err(error)
+        }
+    })
 }
 
-fn text<'a>(arguments: &'a Map<String, Value>, name: &str) -> Result<&'a str, ErrorData> {
-    let text = arguments.get(name).and_then(Value::as_str);
-    text.ok_or_else(|| ErrorData::invalid_params(format!("`{name}` is missing"), None))
+/// The response to a tool call that submitted an intent.
+pub fn respond(
+    request: &Request,
+    outcome: Outcome,
+    has_output_schema: bool,
+) -> Result<CallToolResponse, ErrorData> {
+    let (output, is_repeated) = match outcome {
+        Outcome::Rejected(reason) => return Ok(result::error(reason).into()),
+        Outcome::Execution {
+            output,
+            is_repeated,
+        } => (output, is_repeated),
+    };
+    if !output.execution.status.is_terminal() && request.supports_tasks() {
+        let task = CreateTaskResult::new(result::task(&output));
+        return Ok(CallToolResponse::Task(task));
+    }
+    let response = Response {
+        output: &output,
+        console_url: &request.console_url,
+        is_repeated,
+        has_output_schema,
+    };
+    response.tool_result().map(Into::into)
 }
 
 async fn submit(
-    asked: &Asked,
-    arguments: &Map<String, Value>,
+    request: &Request,
+    mut arguments: Arguments,
+    mode: Option<Mode>,
 ) -> Result<CallToolResponse, ErrorData> {
-    let words = text(arguments, "text")?;
-    let plan = arguments.get("plan").unwrap_or(&Value::Null);
-    let key = Digest::of_json(arguments);
-    let unfit = |error| ErrorData::invalid_params(format!("the plan is not read: {error}"), None);
-    let key = format!("mcp-plan-{}", key.map_err(unfit)?);
-    asked.intent(words, plan, &key, None).await
+    let repetition = match take_call_id(&mut arguments) {
+        _ if mode.is_some() => Repetition::New,
+        Some(id) => {
+            let mut keyed = arguments.clone();
+            keyed.insert(CALL_ID.to_owned(), id);
+            Repetition::keyed("mcp-plan", &Value::Object(keyed))?
+        }
+        None => Repetition::Joins(Join::Always),
+    };
+    let text = string(&arguments, "text")?.to_owned();
+    let mut draft = match arguments.remove("plan") {
+        Some(Value::String(json)) => contracts::canonical::reading::Reader::INPUT
+            .value(json.as_bytes())
+            .map_err(|error| invalid(format!("`plan` is not valid JSON: {error}")))?,
+        Some(plan) => plan,
+        None => return Err(invalid("`plan` is required".to_owned())),
+    };
+    resolve_tool_names(request, &mut draft).await?;
+    let intent = Intent {
+        text,
+        draft,
+        mode,
+        repetition,
+        patience: Patience::Plan,
+    };
+    respond(request, request.submit(intent).await?, false)
 }
 
-async fn preview(
-    asked: &Asked,
-    arguments: &Map<String, Value>,
-) -> Result<CallToolResponse, ErrorData> {
-    let words = text(arguments, "text")?;
-    let plan = arguments.get("plan").unwrap_or(&Value::Null);
-    asked
-        .intent(words, plan, &random_text(), Some("observe"))
-        .await
+/// Replaces the names of tools with those of their actions. The planner reports names that are neither.
+async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), ErrorData> {
+    /// A longer plan does not compile.
+    const STEPS_MAX: usize = 256;
+    let steps = draft.get_mut("steps").and_then(Value::as_array_mut);
+    for step in steps.into_iter().flatten().take(STEPS_MAX) {
+        for pointer in ["/uses", "/compensate/uses"] {
+            if let Some(Value::String(uses)) = step.pointer_mut(pointer)
+                && !uses.contains('/')
+                && let Some(action) = catalogue::find(&request.api, uses).await?
+            {
+                *uses = action.uses;
+            }
+        }
+    }
+    Ok(())
 }
 
-async fn get(asked: &Asked, arguments: &Map<String, Value>) -> Result<CallToolResponse, ErrorData> {
-    let id = text(arguments, "executionId")?;
-    let id = id.parse().map_err(|_| {
-        ErrorData::invalid_params(format!("`{id}` is not the id of an execution"), None)
-    })?;
-    let output = asked.get(id, None).await?;
-    let result = match outcome(&output) {
-        Some(failed) if failed.is_error == Some(true) => failed,
-        Some(_) | None => CallToolResult::structured(summary(&output)),
+async fn get(request: &Request, arguments: &Arguments) -> Result<CallToolResponse, ErrorData> {
+    let output = request.get(execution_id(arguments)?, None).await?;
+    request.collect(&output).await;
+    let result = if matches!(output.execution.status, Status::Failed | Status::Rejected) {
+        result::error(result::failure(&output))
+    } else {
+        result::structured(result::summary(&output))
     };
     Ok(result.into())
+}
+
+async fn wait(mut request: Request, arguments: &Arguments) -> Result<CallToolResponse, ErrorData> {
+    let id = execution_id(arguments)?;
+    if let Some(seconds) = arguments.get("waitSeconds").and_then(Value::as_u64) {
+        request.wait = Duration::from_secs(seconds.min(WAIT_S_MAX));
+    }
+    // An unknown id is reported at once.
+    let mut output = request.get(id, None).await?;
+    if !output.execution.status.is_terminal() {
+        output = request.wait_for(id, Patience::Brief, false).await?;
+    }
+    request.collect(&output).await;
+    let response = Response {
+        output: &output,
+        console_url: &request.console_url,
+        is_repeated: false,
+        has_output_schema: false,
+    };
+    response.tool_result().map(Into::into)
+}
+
+fn execution_id(arguments: &Arguments) -> Result<ExecutionId, ErrorData> {
+    parse_execution_id(string(arguments, "executionId")?)
+}
+
+pub fn parse_execution_id(id: &str) -> Result<ExecutionId, ErrorData> {
+    let message =
+        || format!("invalid execution id `{id}`: use the id that the pending call returned");
+    id.parse().map_err(|_| invalid(message()))
+}
+
+fn string<'a>(arguments: &'a Arguments, name: &str) -> Result<&'a str, ErrorData> {
+    let string = arguments.get(name).and_then(Value::as_str);
+    string.ok_or_else(|| invalid(format!("`{name}` is required and must be a string")))
+}
+
+fn invalid(message: String) -> ErrorData {
+    ErrorData::invalid_params(message, None)
 }

@@ -92,7 +92,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 return Err(Failure::Usage(format!("`{option}` {what}: see `--help`")));
             }
             let server = names.server(server);
-            let offered = mcp::import::ask(server).await;
+            let offered = mcp::import::ask(server, mcp::import::Timeouts::default()).await;
             let offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
             (names, offered.name, offered.version, offered.found)
         }

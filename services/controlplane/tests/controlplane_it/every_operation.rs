@@ -212,6 +212,11 @@ async fn in_order(stage: &Stage, shown: &Shown, operation: OperationName, door: 
             let words = ["execution", "comment", &execution, "it is urgent"];
             Request::of("submitter", input).typed(&words)
         }
+        OperationName::ExecutionCallerReport => {
+            let execution = stage.blocked(None).await.execution;
+            let input = json!({ "executionId": execution, "state": "disconnected" });
+            Request::of("submitter", input)
+        }
         OperationName::ExecutionResolve => {
             let run = stage.failed().await;
             let execution = run.split(':').next().unwrap().to_owned();

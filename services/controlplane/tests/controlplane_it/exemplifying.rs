@@ -288,8 +288,12 @@ impl Desk {
             | "execution.pause.many"
             | "execution.resume.many"
             | "execution.retry.many" => self.blocked().await,
-            "execution.pause" | "execution.abort" | "execution.shutdown" | "execution.signal"
-            | "execution.comment" => self.asked_for(WAITS, &[], "running").await,
+            "execution.pause"
+            | "execution.abort"
+            | "execution.shutdown"
+            | "execution.signal"
+            | "execution.comment"
+            | "execution.caller.report" => self.asked_for(WAITS, &[], "running").await,
             "execution.step.report" => self.called().await,
             "execution.resume" => {
                 let real = self.asked_for(WAITS, &[], "running").await;

@@ -93,6 +93,10 @@ pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
                 Code::ExecutionNotFound,
             )
         }
+        OperationName::ExecutionCallerReport => {
+            let input = json!({ "executionId": NOBODY, "state": "collected" });
+            (Request::of("submitter", input), Code::ExecutionNotFound)
+        }
         OperationName::ExecutionResolve => {
             let input = json!({
                 "executionId": execution, "stepId": "only", "resolution": "not_done",

@@ -343,6 +343,11 @@ pub fn asked_of(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, Opera
             json!({ "executionId": execution, "text": side.text("urgent") }),
         ),
         (
+            "submitter",
+            OperationName::ExecutionCallerReport,
+            json!({ "executionId": execution, "state": "disconnected" }),
+        ),
+        (
             "admin",
             OperationName::ExecutionResolve,
             json!({

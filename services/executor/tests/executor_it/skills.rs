@@ -3,11 +3,12 @@
 use contracts::{
     bundle::TrustedPublisher,
     event::{Event, EventName},
+    facts::{Actor, ActorType},
     manifest::{SkillManifest, VerificationIssue},
 };
 use serde_json::json;
 
-use super::world::{World, key, shop, trusting};
+use super::world::{World, actor, key, shop, trusting};
 
 /// The skill `shop` with a change, signed again.
 fn changed(change: impl Fn(&mut SkillManifest)) -> SkillManifest {
@@ -109,7 +110,7 @@ async fn a_new_version_lowers_no_action() {
         assert_eq!(issue.code, "MANIFEST_INVALID");
         assert!(issue.message.contains(&format!("`{action}`")), "{issue:?}");
         assert!(
-            issue.message.contains("publish under another action name"),
+            issue.message.contains("`skill install --lower <reason>`"),
             "{issue:?}"
         );
     }
@@ -133,4 +134,65 @@ async fn what_an_older_version_said_of_an_action_counts() {
         actions["refund"]["effect"] = json!("read");
     });
     only(&refused(&world, again).await, "MANIFEST_INVALID", "`1.0.0`");
+}
+
+fn with_refund(version: &str, effect: &str) -> SkillManifest {
+    changed(|manifest| {
+        version.clone_into(&mut manifest.skill.version);
+        manifest.metadata.given_mut().unwrap()["actions"]["refund"]["effect"] = json!(effect);
+    })
+}
+
+#[tokio::test]
+async fn two_administrators_lower_an_effect_and_later_versions_keep_it() {
+    use EventName::{SkillInstalled, SkillRejected};
+
+    let (world, _services) = two_publishers().await;
+    let admin = |id| actor(id, &["skill.install"]);
+    let lower = async |by, effect, answer| {
+        let manifest = with_refund("1.1.0", effect);
+        let reason = Some("it only drafts a refund");
+        world.ask_to_install_as(by, reason, manifest, answer).await
+    };
+    let Event::SkillRejected(first) = lower(admin("root"), "write", SkillRejected).await.event
+    else {
+        panic!();
+    };
+    only(
+        &first.report.issues,
+        "MANIFEST_INVALID",
+        "a second administrator",
+    );
+    // Neither the same person, a borrowed name, an agent nor another manifest confirms it.
+    let borrowed = Actor {
+        via: Some("root".parse().unwrap()),
+        ..admin("other")
+    };
+    let agent = Actor {
+        kind: ActorType::Agent,
+        ..admin("agent")
+    };
+    for by in [admin("root"), borrowed, agent] {
+        lower(by, "write", SkillRejected).await;
+    }
+    lower(admin("second"), "read", SkillRejected).await;
+    lower(admin("second"), "write", SkillInstalled).await;
+
+    world
+        .ask_to_install(with_refund("1.2.0", "write"), SkillInstalled)
+        .await;
+    only(
+        &refused(&world, with_refund("1.3.0", "read")).await,
+        "MANIFEST_INVALID",
+        "--lower",
+    );
+    // Once the effect is raised again, the earlier confirmation no longer counts.
+    world
+        .ask_to_install(with_refund("1.4.0", "money"), SkillInstalled)
+        .await;
+    only(
+        &refused(&world, with_refund("1.5.0", "write")).await,
+        "MANIFEST_INVALID",
+        "`1.4.0`",
+    );
 }

@@ -345,14 +345,26 @@ impl World {
 
     /// Requests an installation and waits for its answer, an event with the name `answer`.
     pub async fn ask_to_install(&self, manifest: SkillManifest, answer: EventName) -> Recorded {
+        let root = actor("root", &["skill.install"]);
+        self.ask_to_install_as(root, None, manifest, answer).await
+    }
+
+    pub async fn ask_to_install_as(
+        &self,
+        by: Actor,
+        lowering_reason: Option<&str>,
+        manifest: SkillManifest,
+        answer: EventName,
+    ) -> Recorded {
         let key = manifest.skill.key.parse().unwrap();
         let aggregate = AggregateId::skill(workspace(), &key);
         let install = skill::Install {
+            lowering_reason: lowering_reason.map(str::to_owned),
             key,
             version: manifest.skill.version.parse().unwrap(),
             artifact_digest: manifest.artifact.digest.clone(),
             manifest,
-            by: actor("root", &["skill.install"]),
+            by,
         };
         let history = self
             .journal

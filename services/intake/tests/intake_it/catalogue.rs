@@ -111,6 +111,7 @@ async fn a_skill_that_an_earlier_release_installed_may_come_back() {
     };
     let first = lavish("1.0.0");
     let install = Install {
+        lowering_reason: None,
         key: first.skill.key.parse().unwrap(),
         version: first.skill.version.parse().unwrap(),
         artifact_digest: first.artifact.digest.clone(),

@@ -141,6 +141,8 @@ pub struct VoteSubject {
     pub inputs: Option<Value>,
     /// True if part of the inputs is left out.
     pub is_cut: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caller_disconnected_at: Option<Timestamp>,
 }
 
 impl VoteSubject {
@@ -156,6 +158,7 @@ impl VoteSubject {
             amount: effects.amount(step).cloned(),
             is_cut: excerpt.as_ref().is_some_and(|(_, is_cut)| *is_cut),
             inputs: excerpt.map(|(inputs, _)| inputs),
+            caller_disconnected_at: known.caller_disconnected_at(),
         })
     }
 }

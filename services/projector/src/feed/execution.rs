@@ -34,6 +34,7 @@ use super::{
     message,
     page::Page,
     places::{Place, Turn},
+    progress::ProgressWatch,
     watch::{FellBehind, NewEvent, Watch},
 };
 use crate::{
@@ -54,6 +55,7 @@ pub async fn watch(
     principal: &Principal,
     execution: ExecutionId,
     after: Option<Positions>,
+    with_progress: bool,
     headers: &HeaderMap,
 ) -> Result<Response, Refused> {
     principal.require(FeedName::Execution.entry().grant)?;
@@ -80,6 +82,7 @@ pub async fn watch(
         sight,
         credential: Credential::of(api, principal, headers),
         place,
+        progress: None,
     };
     let shutdown = feed.host.shutdown.clone();
     tokio::select! {
@@ -91,6 +94,9 @@ pub async fn watch(
     }
     if feed.unread.is_empty() && feed.ended {
         return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+    if with_progress && feed.payloads == Payloads::Whole {
+        feed.progress = Some(api.feeds.progress.watch(&feed.aggregate));
     }
     let events = stream::unfold(feed, async |mut feed| {
         let event = feed.next().await?;
@@ -123,6 +129,7 @@ struct Feed {
     payloads: Payloads,
     credential: Credential,
     place: Place,
+    progress: Option<ProgressWatch>,
 }
 
 enum Phase {
@@ -173,6 +180,10 @@ impl Feed {
             if self.over || !self.credential.stands().await {
                 return None;
             }
+            // Progress goes first, because the end of the step would overtake it.
+            if let Some(message) = self.progress.as_mut().and_then(ProgressWatch::ready) {
+                return Some(message);
+            }
             match self.unread.pop() {
                 Ok(None) => {}
                 Ok(Some((position, recorded, status))) => {
@@ -195,10 +206,14 @@ impl Feed {
                 }
                 Phase::Live(_) if self.ended => return None,
                 Phase::Live(live) => tokio::select! {
+                    biased;
+                    () = shutdown.cancelled() => return None,
+                    message = ProgressWatch::next(self.progress.as_mut()) => {
+                        return self.credential.stands().await.then_some(message);
+                    }
                     received = live.next() => received,
                     // The loop then checks the credential again.
                     () = sleep(CHECK_EVERY) => continue,
-                    () = shutdown.cancelled() => return None,
                 },
             };
             // The credential may have been revoked while nothing came.
@@ -319,8 +334,9 @@ fn ends(event: &Event) -> bool {
     if let Event::PlanRejected(rejected) = event {
         return rejected.is_final;
     }
-    matches!(
-        event,
-        Event::ExecutionCompleted(_) | Event::ExecutionFailed(_)
-    )
+    event.is_collection()
+        || matches!(
+            event,
+            Event::ExecutionCompleted(_) | Event::ExecutionFailed(_)
+        )
 }

@@ -124,6 +124,15 @@ impl FeedParameters {
         number.ok()
     }
 
+    /// Returns whether a boolean parameter is `true`.
+    pub fn flag(&mut self, name: &str) -> bool {
+        let parsed = self.one(name).map_or(Ok(false), |text| text.parse());
+        parsed.unwrap_or_else(|_| {
+            self.wrong(name, INVALID_VALUE, "use `true` or `false`");
+            false
+        })
+    }
+
     /// Builds the filter for events of the workspace.
     pub fn filter(&mut self, principal: &Principal) -> Filter {
         let named = self.several("type");

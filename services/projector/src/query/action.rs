@@ -73,7 +73,15 @@ pub async fn list(
         last.map(|last| pages.after(&format!("{} {}", last.skill.pin.key, last.name)));
     let served = served(api, workspace, &found).await;
     let summary = |offered: &Offered<'_>| offered.summary(&served);
+    let skills: BTreeMap<_, _> = found
+        .iter()
+        .map(|it| (&it.skill.pin.key, it.skill))
+        .collect();
+    let descriptions = skills
+        .into_iter()
+        .filter_map(|(key, skill)| Some((key.clone(), skill.metadata.description.clone()?)));
     Ok(ListOutput {
+        skill_descriptions: Some(descriptions.collect()),
         items: found.iter().map(summary).collect(),
         total,
         next_cursor,
@@ -155,6 +163,7 @@ impl Offered<'_> {
             risk: action.risk,
             labels: action.labels.clone(),
             description: action.description.clone(),
+            mcp: action.mcp.clone(),
             is_served: match &self.skill.entry_point {
                 EntryPoint::Builtin(_) => Some(true),
                 EntryPoint::Nats(name) => served.get(name.as_str()).copied().flatten(),

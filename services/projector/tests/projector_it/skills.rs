@@ -62,6 +62,7 @@ pub fn trusting() -> Bundle {
 
 pub fn install(manifest: SkillManifest) -> Install {
     Install {
+        lowering_reason: None,
         key: manifest.skill.key.parse().unwrap(),
         version: manifest.skill.version.parse().unwrap(),
         artifact_digest: manifest.artifact.digest.clone(),

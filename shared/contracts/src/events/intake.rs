@@ -211,6 +211,14 @@ payload! {
         commented_at: Timestamp,
     }
 
+    /// The requester reported whether it still waits for the result, or has received it.
+    CallerReported {
+        execution_id: ExecutionId,
+        state: CallerState,
+        by: Actor,
+        reported_at: Timestamp,
+    }
+
     /// A person said what became of a step whose run had failed. This is an event of its own and no
     /// member of the retry that follows: a service that is too old to know it waits for its upgrade,
     /// and would otherwise pass over the member and do the step again.
@@ -234,6 +242,9 @@ payload! {
         version: SkillVersion,
         artifact_digest: String,
         manifest: SkillManifest,
+        /// Why this version may declare a lower effect or risk than an installed one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        lowering_reason: Option<String>,
         by: Actor,
         requested_at: Timestamp,
     }
@@ -370,4 +381,16 @@ impl Resolution {
             Self::Retry => "is to be done again",
         }
     }
+}
+
+/// The state of the client that submitted an execution.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CallerState {
+    /// It disconnected before the execution ended. Approvers see this.
+    Disconnected,
+    /// It waits for the result again.
+    Waiting,
+    /// It has received the result of the finished execution. An identical request is now a new one.
+    Collected,
 }

@@ -1,13 +1,13 @@
 //! `controlPlane.action.*`
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 use super::bounds::{LIMIT_MAX, SEARCH_CHARS_MAX};
 use crate::{
     ids::{ActionName, SkillKey, SkillVersion},
-    manifest::{DeclaredRisk, Effect},
+    manifest::{DeclaredRisk, Effect, McpListing},
     position::Positions,
 };
 
@@ -35,6 +35,8 @@ message! {
     }, optional {
         /// The place where the next page begins; absent on the last one.
         next_cursor: String,
+        /// The descriptions of the skills on this page.
+        skill_descriptions: BTreeMap<SkillKey, String>,
         position: Positions,
     }
 
@@ -57,5 +59,7 @@ message! {
         description: String,
         /// Whether a worker serves it now; absent where the broker does not tell.
         is_served: bool,
+        /// Set if the action was imported from an MCP server.
+        mcp: McpListing,
     }
 }

@@ -67,6 +67,8 @@ message! {
         /// Other steps of the workspace with the same action and the same inputs, the last first: ten at
         /// most, of the last seven days.
         alike: Vec<AlikeStep>,
+        /// When the requester disconnected, if it has not returned. Nobody may be waiting for the result.
+        caller_disconnected_at: Timestamp,
     }
 
     /// A step that does the same as another one.

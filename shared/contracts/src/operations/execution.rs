@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     canonical::Digest,
-    events::intake::Resolution,
+    events::intake::{CallerState, Resolution},
     ids::{
         BlockId, ExecutionId, PlanId, PrincipalId, RunId, ScheduleId, SignalName, SkillKey, StepId,
         WorkspaceId,
@@ -249,6 +249,21 @@ message! {
     output CommentOutput {
         execution_id: ExecutionId,
         commented_at: Timestamp,
+    }, optional {
+        position: Positions,
+    }
+
+    /// `controlPlane.execution.caller.report`: the requester reports that it disconnected, waits again,
+    /// or has collected the result. A report that does not apply to the execution's status has no effect.
+    /// Not in the reference contract.
+    input CallerReportInput {
+        execution_id: ExecutionId,
+        state: CallerState,
+    }
+
+    output CallerReportOutput {
+        execution_id: ExecutionId,
+        status: Status,
     }, optional {
         position: Positions,
     }

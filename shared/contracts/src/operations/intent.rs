@@ -1,5 +1,7 @@
 //! `controlPlane.intent.*`
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::bounds::TEXT_BYTES_MAX;
@@ -32,6 +34,10 @@ message! {
         mode: Mode,
         /// After this instant the execution ends with `DEADLINE_EXCEEDED`.
         deadline_at: Timestamp,
+        /// Returns the execution of the caller's last identical request, instead of a new one, while that
+        /// execution is unfinished, or for 24 hours after its end while its result is not collected with
+        /// `execution.caller.report`. Ignored if the request has an idempotency key.
+        join: Join,
     }
 
     output SubmitOutput {
@@ -40,6 +46,18 @@ message! {
         status: Status,
         received_at: Timestamp,
     }, optional {
+        /// Set if `join` returned the execution of an earlier request.
+        joined: bool,
         position: Positions,
     }
+}
+
+/// Which earlier executions an identical request may join.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Join {
+    /// Any execution. Use this for requests with side effects.
+    Always,
+    /// Only an execution that requires approval. Use this for reads, whose results must be current.
+    IfApprovalRequired,
 }

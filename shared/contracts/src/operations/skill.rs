@@ -22,6 +22,11 @@ message! {
         manifest: SkillManifest,
     }, optional {
         metadata: Map<String, Value>,
+        /// The reason for lowering an effect or risk, or removing a protective label, compared with an
+        /// installed version. Outside development, two administrators must each send the same manifest with
+        /// a reason within seven days.
+        #[schemars(length(min = 1, max = 2000))]
+        lowering_reason: String,
     }
 
     output InstallOutput {

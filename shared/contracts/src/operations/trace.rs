@@ -125,6 +125,7 @@ impl Stage {
             | EventName::RetryRequested
             | EventName::ExecutionSignalled
             | EventName::ExecutionCommented
+            | EventName::CallerReported
             | EventName::ExecutionStarted
             | EventName::ExecutionHeld
             | EventName::ExecutionStopping

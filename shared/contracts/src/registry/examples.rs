@@ -40,6 +40,7 @@ pub fn input(name: OperationName) -> Map<String, Value> {
     }
 }
 
+#[expect(clippy::too_many_lines, reason = "one table, a row per operation")]
 fn written(name: OperationName) -> Value {
     let run = format!("{EXECUTION}:1");
     match name {
@@ -78,6 +79,9 @@ fn written(name: OperationName) -> Value {
         }),
         OperationName::ExecutionComment => json!({
             "executionId": EXECUTION, "text": "the guest is at the door",
+        }),
+        OperationName::ExecutionCallerReport => json!({
+            "executionId": EXECUTION, "state": "disconnected",
         }),
         OperationName::ExecutionResolve => json!({
             "executionId": EXECUTION, "stepId": "hello", "resolution": "done",

@@ -154,6 +154,14 @@ static EXECUTION: Feed = Feed {
         },
         LAST_EVENT_ID,
         AFTER,
+        Parameter {
+            name: "progress",
+            place: Place::Query,
+            what: "With `true`, the feed also has messages of the SSE event type `progress`, without an id: \
+                the progress that workers report for running steps. They are not stored, may be lost, and \
+                are sent only to readers who may see payloads.",
+            schema: || schemars::schema_for!(bool),
+        },
     ],
     ends: true,
     errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt],

@@ -65,7 +65,8 @@ fn members(event: EventName) -> Value {
         | EventName::StepCorrected
         | EventName::StepReopened
         | EventName::ExecutionSignalled
-        | EventName::ExecutionCommented => told(event),
+        | EventName::ExecutionCommented
+        | EventName::CallerReported => told(event),
         EventName::SkillInstallRequested
         | EventName::SkillDisabled
         | EventName::SkillInstalled
@@ -268,6 +269,12 @@ fn told(event: EventName) -> Value {
             "text": "the customer called again",
             "by": ada(),
             "commentedAt": AT,
+        }),
+        EventName::CallerReported => json!({
+            "executionId": EXECUTION,
+            "state": "collected",
+            "by": ada(),
+            "reportedAt": AT,
         }),
         other => unreachable!("nobody tells `{other}`"),
     }

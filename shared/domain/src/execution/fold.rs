@@ -14,7 +14,10 @@ use contracts::{
             CompletionOutcome, ExecutionCompleted, ExecutionFailed, ExecutionStarted,
             ExecutionStopping, FailureCode,
         },
-        intake::{CancelRequested, ExecutionSignalled, ReportedOutcome, RetryRequested},
+        intake::{
+            CallerReported, CallerState, CancelRequested, ExecutionSignalled, ReportedOutcome,
+            RetryRequested,
+        },
     },
     ids::{RunId, StepId},
     plan::{Mode, Verdict},
@@ -23,7 +26,7 @@ use contracts::{
 
 use super::{
     rules::Rules,
-    state::{Corruption, Execution, Known, Retried, Stage, Stop, Verified},
+    state::{Caller, Corruption, Execution, Known, Retried, Stage, Stop, Verified},
     step::{Step, StepState},
 };
 
@@ -76,6 +79,7 @@ fn first(recorded: &Recorded) -> Execution {
         stop: None,
         signals: BTreeMap::new(),
         comment: None,
+        caller: Caller::Waiting,
         rules: Rules::NEWEST,
     }))
 }
@@ -107,6 +111,11 @@ fn corrupt(recorded: &Recorded, reason: impl Into<String>) -> Execution {
 fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
     if known.is_ended() && !follows_the_end(recorded.event.name()) {
         return Err("nothing but a retry and what was done follows the end".to_owned());
+    }
+    // Whatever follows a collected result changes that result.
+    let is_report = recorded.event.name() == EventName::CallerReported;
+    if !is_report && matches!(known.caller, Caller::Collected { .. }) {
+        known.caller = Caller::Waiting;
     }
     match &recorded.event {
         Event::IntentReceived(_) => Err("the intent was received before".to_owned()),
@@ -146,6 +155,7 @@ fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
             known.comment = Some(Arc::clone(event));
             Ok(())
         }
+        Event::CallerReported(event) => caller_reported(known, event),
         Event::SkillInstallRequested(_)
         | Event::SkillDisabled(_)
         | Event::SkillInstalled(_)
@@ -176,6 +186,7 @@ const fn follows_the_end(name: EventName) -> bool {
             | EventName::StepResolved
             | EventName::StepCorrected
             | EventName::StepReopened
+            | EventName::CallerReported
     )
 }
 
@@ -217,6 +228,21 @@ fn signalled(known: &mut Known, event: &Arc<ExecutionSignalled>) -> Fold {
         return Err(format!("`{}` was signalled before", event.name));
     }
     known.signals.insert(event.name.clone(), Arc::clone(event));
+    Ok(())
+}
+
+fn caller_reported(known: &mut Known, event: &CallerReported) -> Fold {
+    let at = event.reported_at;
+    known.caller = match (event.state, known.is_ended()) {
+        (CallerState::Waiting, false) => Caller::Waiting,
+        (CallerState::Disconnected, false) => Caller::Disconnected { at },
+        (CallerState::Collected, true) => Caller::Collected {
+            at,
+            ended_at: known.updated_at(),
+        },
+        (CallerState::Waiting | CallerState::Disconnected, true)
+        | (CallerState::Collected, false) => return misplaced(known),
+    };
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 //! a repetition, or refused with a code.
 //!
 //! * `submission`: submitting an intent
+//! * `caller`: repeated requests, and whether the requester still waits
 //! * `control`: cancelling an execution, pausing, resuming and retrying a run
 //! * `correcting`: giving steps other inputs, and doing them again
 //! * `drafts`: offering a draft, and asking for the plan
@@ -24,6 +25,7 @@ use contracts::{
 
 use super::state::{Execution, Known, Stage};
 
+mod caller;
 mod control;
 mod correcting;
 mod drafts;
@@ -36,6 +38,7 @@ mod votes;
 
 use rejection::open;
 
+pub use caller::{JOIN_WINDOW_MS, is_joinable, repetition_id, report_caller};
 pub use control::{
     Retry, cancel, cancel_run, last_run, pause, resume, retry, retry_from, unresolved,
 };

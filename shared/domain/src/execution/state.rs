@@ -62,8 +62,50 @@ pub struct Known {
     pub signals: BTreeMap<SignalName, Arc<ExecutionSignalled>>,
     /// The last comment.
     pub comment: Option<Arc<ExecutionCommented>>,
+    pub caller: Caller,
     /// The rules of the next decision: the newest, unless replay derives an older decision again.
     pub rules: Rules,
+}
+
+/// What the requester last reported about itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Caller {
+    /// It has reported nothing, or that it waits again.
+    Waiting,
+    Disconnected {
+        at: Timestamp,
+    },
+    Collected {
+        at: Timestamp,
+        /// The time of the last event before the report.
+        ended_at: Timestamp,
+    },
+}
+
+impl Known {
+    /// The time of the last change. Collecting the result does not change the execution.
+    pub fn updated_at(&self) -> Timestamp {
+        match self.caller {
+            Caller::Collected { ended_at, .. } => ended_at,
+            Caller::Waiting | Caller::Disconnected { .. } => self.head.time,
+        }
+    }
+
+    /// When the requester disconnected, if it has not returned and the execution is unfinished.
+    pub fn caller_disconnected_at(&self) -> Option<Timestamp> {
+        match self.caller {
+            Caller::Disconnected { at } => Some(at).filter(|_| !self.is_ended()),
+            Caller::Waiting | Caller::Collected { .. } => None,
+        }
+    }
+
+    /// When the requester collected the result.
+    pub const fn collected_at(&self) -> Option<Timestamp> {
+        match self.caller {
+            Caller::Collected { at, .. } => Some(at),
+            Caller::Waiting | Caller::Disconnected { .. } => None,
+        }
+    }
 }
 
 /// The reason why an execution stops before its plan is done.

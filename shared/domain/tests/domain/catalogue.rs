@@ -186,6 +186,7 @@ fn install(version: &str, description: &str) -> Install {
     let mut metadata = shop::ops();
     metadata["description"] = serde_json::json!(description);
     Install {
+        lowering_reason: None,
         key: "ops".parse().unwrap(),
         version: version.parse().unwrap(),
         artifact_digest: "sha256:00".to_owned(),

@@ -1,6 +1,8 @@
 //! Protects installed skills from a new installation. It may not take a key or an entry point that
 //! somebody else holds, nor drop the caution that an earlier version asks for.
 
+mod lowering;
+
 use std::borrow::Cow;
 
 use contracts::{
@@ -17,6 +19,9 @@ use skills::{fault::Code, verify::Request};
 /// skills. Since then, a name that somebody else holds is a fault of the manifest, and its
 /// publisher is trusted as before.
 const NAMES_ARE_NO_TRUST: u32 = 2;
+
+/// The first version of the rules under which administrators can lower the effect of an action.
+const LOWERING_IS_POSSIBLE: u32 = 3;
 
 /// Adds the faults to the report.
 pub(super) fn check(
@@ -40,8 +45,15 @@ pub(super) fn check(
             refuse(report, Code::ManifestInvalid, message);
         }
     }
-    for message in lowered(workspace, state, request, catalogue) {
-        refuse(report, Code::ManifestInvalid, message);
+    let remedy = if rules < LOWERING_IS_POSSIBLE {
+        Some("publish under another action name".to_owned())
+    } else {
+        lowering::missing(workspace, state, request, catalogue)
+    };
+    if let Some(remedy) = remedy {
+        for loss in lowered(workspace, state, request, catalogue) {
+            refuse(report, Code::ManifestInvalid, format!("{loss}: {remedy}"));
+        }
     }
 }
 
@@ -140,11 +152,12 @@ fn lowered(
     let installed: Vec<_> = listed.chain(own).collect();
     let lowered = metadata.actions.iter().filter_map(|(name, action)| {
         let (version, what) = installed.iter().find_map(|(version, metadata)| {
-            Some((version, loses(metadata.actions.get(name)?, action)?))
+            let what = loses(metadata.actions.get(name)?, action)?;
+            let mut accepted = lowering::accepted_since(state, version, name);
+            (!accepted.any(|lowered| loses(&lowered, action).is_none())).then_some((version, what))
         })?;
         Some(format!(
-            "the action `{name}` has {what} than in the installed version `{version}`: publish under another \
-             action name"
+            "the action `{name}` has {what} than in the installed version `{version}`"
         ))
     });
     lowered.collect()

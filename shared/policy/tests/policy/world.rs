@@ -104,6 +104,7 @@ fn install(catalogue: &mut Catalogue, sequence: u64, key: &str, actions: &Value)
         .unwrap();
     let at = Timestamp::from_millis(1_700_000_000_000);
     let requested = Event::from(SkillInstallRequested {
+        lowering_reason: None,
         installation_id,
         skill_key: skill_key.clone(),
         version: "1.0.0".parse().unwrap(),

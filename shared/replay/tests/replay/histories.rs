@@ -47,6 +47,7 @@ async fn the_histories_hold_every_event_that_has_a_decider() {
         EventName::StepReopened,
         EventName::ExecutionSignalled,
         EventName::ExecutionCommented,
+        EventName::CallerReported,
         EventName::NoticesSet,
         EventName::NoticeTestRequested,
         EventName::IncidentResolved,

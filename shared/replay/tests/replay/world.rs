@@ -230,6 +230,7 @@ impl World {
 
     pub async fn install_skill(&mut self, manifest: SkillManifest) {
         let install = Install {
+            lowering_reason: None,
             key: manifest.skill.key.parse().unwrap(),
             version: manifest.skill.version.parse().unwrap(),
             artifact_digest: manifest.artifact.digest.clone(),

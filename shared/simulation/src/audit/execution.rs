@@ -214,7 +214,7 @@ impl Execution {
                     format!("`{}` was signalled before", event.name)
                 })
             }
-            Event::ExecutionCommented(_) => Ok(()),
+            Event::ExecutionCommented(_) | Event::CallerReported(_) => Ok(()),
             Event::Paused(_) => self.pause(true),
             Event::Resumed(_) => self.pause(false),
             Event::ExecutionStopping(event) => self.stopping(recorded, event, books),
@@ -259,7 +259,8 @@ impl Execution {
                     | Event::StepReopened(_)
             ) && matches!(end, End::Failed(_))
                 && run_of(event) == Some(self.run());
-            let permitted = is_told || matches!(event, Event::RetryRequested(_));
+            let permitted =
+                is_told || event.is_collection() || matches!(event, Event::RetryRequested(_));
             return ensure(permitted, Rule::AfterTheEnd, || {
                 format!("`{name}` at version {version} follows {end:?}")
             });

@@ -104,7 +104,7 @@ words! {
         "undo" = Undo,
         "gate" = Gate,
     }
-    Told { "signal" = Signal, "other" = Other, "comment" = Comment, "correction" = Correction }
+    Told { "signal" = Signal, "other" = Other, "comment" = Comment, "caller" = Caller, "correction" = Correction }
     Control {
         "pause-run" = Pause,
         "resume-run" = Resume,

@@ -75,6 +75,7 @@ fn catalogue() -> Catalogue {
     for (index, manifest) in (0_u8..).zip(manifests()) {
         let manifest = sign(&manifest, &key, Validity::default()).unwrap();
         let request = SkillInstallRequested {
+            lowering_reason: None,
             installation_id: format!("00000000-0000-4000-8000-{index:012}")
                 .parse()
                 .unwrap(),

@@ -226,6 +226,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         action: asked.as_ref().map(|asked| asked.action.clone()),
         amount: asked.as_ref().and_then(|asked| asked.amount.clone()),
         inputs_are_cut: asked.as_ref().filter(|asked| asked.is_cut).map(|_| true),
+        caller_disconnected_at: asked.as_ref().and_then(|it| it.caller_disconnected_at),
         inputs: asked.and_then(|asked| asked.inputs),
         alike: None,
     })

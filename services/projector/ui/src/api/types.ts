@@ -258,6 +258,7 @@ export interface ApprovalSummary {
   action?: string | null;
   actorId?: string | null;
   alike?: AlikeStep[];
+  callerDisconnectedAt?: string | null;
   amount?: Amount | null;
   inputs?: Json;
   inputsAreCut?: boolean | null;

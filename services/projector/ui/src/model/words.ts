@@ -331,6 +331,8 @@ export function happening({ event, data }: Moment): string {
       return 'Waits until a hold is lifted';
     case 'execution.signalled':
       return `sent ${String(data.name)}`;
+    case 'execution.caller.reported':
+      return data.state === 'collected' ? 'collected the result' : data.state === 'waiting' ? 'reconnected' : 'disconnected';
     case 'execution.commented':
       return data.text === undefined ? 'commented' : `said: ${String(data.text)}`;
     case 'execution.step.proposed':

@@ -306,6 +306,11 @@ function Request({ item, fate, setFate, isSelected, toggle, again }: RequestProp
               </span>
             )}
           </p>
+          {item.callerDisconnectedAt && (
+            <div class="alike">
+              The caller disconnected <Age at={item.callerDisconnectedAt} /> ago and may never see the result.
+            </div>
+          )}
           {alike.length > 0 && <Alike steps={alike} />}
         </section>
       </div>

@@ -63,6 +63,10 @@ message! {
         held: Vec<HeldSteps>,
         /// What people said about it, the last fifty, oldest first.
         comments: Vec<Comment>,
+        /// When the requester disconnected, if it has not returned and the execution is unfinished.
+        caller_disconnected_at: Timestamp,
+        /// When the requester collected the result.
+        collected_at: Timestamp,
         /// The instant when the wait for a draft or for a start by hand ends by itself.
         due_at: Timestamp,
         /// The reason why it stops, while steps under way still end.

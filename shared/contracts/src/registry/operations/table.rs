@@ -278,6 +278,13 @@ operations! {
             ],
             emits: &[EventName::ExecutionCommented],
         }
+    ExecutionCallerReport = "controlPlane.execution.caller.report",
+        execution::CallerReportInput => execution::CallerReportOutput,
+        command(Grant::IntentSubmit) {
+            section: Section::Ours,
+            errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt],
+            emits: &[EventName::CallerReported],
+        }
     ExecutionResolve = "controlPlane.execution.resolve",
         execution::ResolveInput => execution::ResolveOutput,
         command(Grant::ExecutionResolve) {

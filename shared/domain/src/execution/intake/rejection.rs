@@ -118,6 +118,8 @@ pub enum Rejection {
     },
     #[error("the execution has {0} signals, and takes no more")]
     TooManySignals(usize),
+    #[error("only `{0}`, who submitted this execution, can report on its caller")]
+    NotRequester(PrincipalId),
     #[error("the token is of no attempt of step `{0}`")]
     TokenInvalid(StepId),
     #[error("step `{0}` is not under way, or by a later attempt")]
@@ -168,6 +170,7 @@ impl Rejection {
             | Self::InputsInvalid(_)
             | Self::OutputInvalid(_) => "INVALID_INPUT",
             Self::MayNotResolve(_) => "MAY_NOT_RESOLVE",
+            Self::NotRequester(_) => "FORBIDDEN",
             Self::TokenInvalid(_) => "TOKEN_INVALID",
             Self::StepNotInFlight(_) => "STEP_NOT_IN_FLIGHT",
             Self::AlreadyReported(_) => "ALREADY_REPORTED",

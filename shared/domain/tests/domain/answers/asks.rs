@@ -4,7 +4,7 @@
 use contracts::{
     canonical::Digest,
     event::{Event, Service},
-    events::intake::Resolution,
+    events::intake::{CallerState, Resolution},
     ids::{BlockId, IntentId, PlanId, RunId},
     plan::Mode,
     registry::OperationName,
@@ -43,12 +43,12 @@ pub struct Ask {
 
 pub fn asks() -> Vec<Ask> {
     use OperationName::{
-        ExecutionAbort, ExecutionApprove, ExecutionCancel, ExecutionComment, ExecutionCorrect,
-        ExecutionPause, ExecutionReject, ExecutionResolve, ExecutionResume, ExecutionRetry,
-        ExecutionShutdown, ExecutionSignal, ExecutionStart, IntentSubmit, PlanCompile, PlanVerify,
-        StepReport,
+        ExecutionAbort, ExecutionApprove, ExecutionCallerReport, ExecutionCancel, ExecutionComment,
+        ExecutionCorrect, ExecutionPause, ExecutionReject, ExecutionResolve, ExecutionResume,
+        ExecutionRetry, ExecutionShutdown, ExecutionSignal, ExecutionStart, IntentSubmit,
+        PlanCompile, PlanVerify, StepReport,
     };
-    let list: [(OperationName, &[(&'static str, Of)]); 17] = [
+    let list: [(OperationName, &[(&'static str, Of)]); 18] = [
         (
             IntentSubmit,
             &[
@@ -263,6 +263,17 @@ pub fn asks() -> Vec<Ask> {
                 let decide = |known| intake::comment(known, "more", &who("ann"), now(world));
                 answered(existing(world).and_then(decide), None)
             })],
+        ),
+        (
+            ExecutionCallerReport,
+            &[
+                ("as disconnected", |world| {
+                    caller(world, CallerState::Disconnected)
+                }),
+                ("as collected", |world| {
+                    caller(world, CallerState::Collected)
+                }),
+            ],
         ),
         (
             ExecutionResolve,
@@ -642,4 +653,9 @@ fn of_another_block() -> Ballot {
         block: Some(BlockId::of(Uuid::nil())),
         ..ballot("a", "bob")
     }
+}
+
+fn caller(world: &World, state: CallerState) -> Answer {
+    let decide = |known| intake::report_caller(known, state, &who("sam"), now(world));
+    answered(existing(world).and_then(decide), None)
 }

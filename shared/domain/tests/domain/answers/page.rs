@@ -128,6 +128,9 @@ fn about(operation: OperationName) -> &'static str {
              counts."
         }
         OperationName::ExecutionComment => "Somebody says more to whoever decides.",
+        OperationName::ExecutionCallerReport => {
+            "The requester reports that it has disconnected, or has collected the result."
+        }
         OperationName::ExecutionResolve => {
             "A person says what became of a step that failed or may have been done. Then the execution \
              goes on as after a retry, and does not call a worker for what was done. What was said \

@@ -208,7 +208,16 @@ pub fn sample(name: EventName, world: &World) -> Event {
             rules,
         }
         .into(),
+        EventName::CallerReported => intake::CallerReported {
+            execution_id,
+            state: intake::CallerState::Disconnected,
+            by,
+            reported_at: time,
+            rules,
+        }
+        .into(),
         EventName::SkillInstallRequested => intake::SkillInstallRequested {
+            lowering_reason: None,
             installation_id,
             skill_key,
             version: "1.0.0".parse().unwrap(),

@@ -67,6 +67,7 @@ impl Shop {
         let aggregate = AggregateId::skill(workspace.clone(), &skill);
         let digest = Digest::of_json(&manifest).unwrap();
         let requested = SkillInstallRequested {
+            lowering_reason: None,
             installation_id,
             skill_key: skill.clone(),
             version: version.parse().unwrap(),

@@ -1,0 +1,134 @@
+//! How an MCP server is reached: over HTTP, or as a child process.
+
+use std::{collections::BTreeMap, fmt, io, process::Stdio, time::Duration};
+
+use rmcp::transport::TokioChildProcess;
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncRead, BufReader},
+    process::Command,
+};
+
+use crate::{
+    file::{McpServer, Process, Unusable},
+    remote::{Connection, Secrets},
+};
+
+/// The largest message that is read from a server. A result may have its content twice, as text and as
+/// structured content.
+pub const MESSAGE_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX;
+
+const START_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+
+/// The variables that a child process inherits, besides those in the bridge file.
+const INHERITED: [&str; 7] = ["PATH", "HOME", "USER", "LANG", "LC_ALL", "TMPDIR", "TZ"];
+
+/// The longest line of a child's standard error that is logged.
+const LINE_CHARS_MAX: usize = 500;
+
+pub type Environment = BTreeMap<String, String>;
+
+pub struct Endpoint {
+    pub kind: Kind,
+    /// The longest time for connecting and listing the tools.
+    pub start_timeout: Duration,
+}
+
+pub enum Kind {
+    Http(Connection),
+    Process(Process, Secrets),
+}
+
+impl Endpoint {
+    pub fn new(server: &McpServer, start_timeout_ms: Option<u64>) -> Result<Self, Unusable> {
+        let kind = match server {
+            McpServer::Http(remote) => Kind::Http(Connection::new(remote)?),
+            McpServer::Process(process) if process.command.is_empty() => {
+                return Err(Unusable::NoCommand);
+            }
+            McpServer::Process(process) => Kind::Process(process.clone(), Secrets::default()),
+        };
+        let endpoint = Self {
+            kind,
+            start_timeout: start_timeout_ms.map_or(START_TIMEOUT_DEFAULT, Duration::from_millis),
+        };
+        // A missing secret is reported when the bridge starts.
+        endpoint.environment()?;
+        Ok(endpoint)
+    }
+
+    /// The current values of the variables that the bridge file sets for a child process.
+    pub fn environment(&self) -> Result<Environment, Unusable> {
+        let Kind::Process(process, secrets) = &self.kind else {
+            return Ok(Environment::new());
+        };
+        let settings = process.environment.iter();
+        settings
+            .map(|(name, setting)| Ok((name.clone(), secrets.resolve(setting)?)))
+            .collect()
+    }
+
+    pub fn secrets(&self) -> &Secrets {
+        match &self.kind {
+            Kind::Http(connection) => connection.secrets(),
+            Kind::Process(_, secrets) => secrets,
+        }
+    }
+
+    /// Masks credentials in a message, and replaces the URL with its host: path and query may be secret.
+    pub fn redact(&self, message: &str) -> String {
+        let message = match &self.kind {
+            Kind::Http(connection) => message.replace(connection.url().as_str(), &self.to_string()),
+            Kind::Process(..) => message.to_owned(),
+        };
+        self.secrets().mask(&message)
+    }
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match &self.kind {
+            Kind::Http(connection) => connection.url().host_str().unwrap_or_default(),
+            Kind::Process(process, _) => process.command.first().map_or("", String::as_str),
+        })
+    }
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a child process gets a part of this one's environment"
+)]
+pub fn start(
+    words: &[String],
+    environment: &Environment,
+    secrets: &Secrets,
+) -> io::Result<TokioChildProcess> {
+    let program = words.first().map_or("", String::as_str);
+    let mut command = Command::new(program);
+    command.args(words.iter().skip(1)).env_clear();
+    for name in INHERITED {
+        if let Some(value) = std::env::var_os(name) {
+            command.env(name, value);
+        }
+    }
+    command.envs(environment);
+    let (transport, stderr) = TokioChildProcess::builder(command)
+        .stderr(Stdio::piped())
+        .max_line_length(MESSAGE_BYTES_MAX)
+        .spawn()?;
+    if let Some(stderr) = stderr {
+        tokio::spawn(log(program.to_owned(), stderr, secrets.clone()));
+    }
+    Ok(transport)
+}
+
+/// Logs a child's standard error as quoted strings, so that it cannot pass for lines of our log.
+async fn log(program: String, stderr: impl AsyncRead + Unpin, secrets: Secrets) {
+    let mut lines = BufReader::new(stderr).split(b'\n');
+    while let Ok(Some(line)) = lines.next_segment().await {
+        let line = secrets.mask(&String::from_utf8_lossy(&line));
+        let line: String = line.trim_end().chars().take(LINE_CHARS_MAX).collect();
+        if !line.is_empty() {
+            tracing::info!(program, said = ?line, "the MCP server");
+        }
+    }
+}

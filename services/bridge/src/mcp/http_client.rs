@@ -1,0 +1,218 @@
+//! The HTTP client below the MCP transport. It adds the current credentials to each request, and detects a
+//! session that the server has forgotten.
+//!
+//! The specification requires status 404 for an unknown session, but real servers send 400, 401, 500 or a
+//! JSON-RPC error. After any failed request in a session, a ping therefore shows whether the session exists.
+
+use std::{
+    collections::HashMap,
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use futures::stream::BoxStream;
+use reqwest::header::{HeaderName, HeaderValue};
+use rmcp::{
+    ServiceError,
+    model::{
+        ClientJsonRpcMessage, ClientRequest, ErrorCode, JsonRpcMessage, PingRequest, RequestId,
+    },
+    transport::streamable_http_client::{
+        SseError, StreamableHttpClient, StreamableHttpError, StreamableHttpPostResponse,
+        StreamableHttpResponseLimits,
+    },
+};
+use sse_stream::Sse;
+use tokio::time::timeout;
+
+use super::endpoint::MESSAGE_BYTES_MAX;
+use crate::remote::{Connection, Credentials, CredentialsError};
+
+const PING_WITHIN: Duration = Duration::from_secs(5);
+
+pub type Error = StreamableHttpError<reqwest::Error>;
+type Headers = HashMap<HeaderName, HeaderValue>;
+type Posted = Result<StreamableHttpPostResponse, Error>;
+
+#[derive(Clone)]
+pub struct HttpClient {
+    pub connection: Connection,
+    /// Set once the server has forgotten the session.
+    pub is_lost: Arc<AtomicBool>,
+}
+
+impl HttpClient {
+    /// The current credentials, and the URL and headers with them.
+    async fn authorise(
+        &self,
+        mut headers: Headers,
+    ) -> Result<(Credentials, Arc<str>, Headers), Error> {
+        let credentials = self.connection.credentials().await;
+        let credentials = credentials.map_err(|error| Error::Io(io::Error::other(error)))?;
+        let own = credentials.headers.iter();
+        headers.extend(own.map(|(name, value)| (name.clone(), value.clone())));
+        let url = credentials.url(self.connection.url()).as_str().into();
+        Ok((credentials, url, headers))
+    }
+
+    /// Posts a message, and once more if the server rejected credentials that have been renewed since.
+    async fn post(
+        &self,
+        message: &ClientJsonRpcMessage,
+        session: Option<&Arc<str>>,
+        headers: &Headers,
+    ) -> Posted {
+        let client = self.connection.client();
+        let mut limits = StreamableHttpResponseLimits::default();
+        limits.max_json_response_size = MESSAGE_BYTES_MAX;
+        limits.max_sse_event_size = MESSAGE_BYTES_MAX;
+        let mut rejected: Option<(Credentials, Posted)> = None;
+        loop {
+            let (credentials, url, headers) = self.authorise(headers.clone()).await?;
+            let is_retry = rejected.is_some();
+            if let Some((_, posted)) = rejected.take_if(|(old, _)| *old == credentials) {
+                return posted;
+            }
+            let (message, session) = (message.clone(), session.cloned());
+            let posted = client
+                .post_message_with_response_limits(url, message, session, None, headers, limits);
+            let posted = posted.await.map_err(without_url);
+            if is_retry || !posted.as_ref().is_err_and(is_unauthorised) {
+                return posted;
+            }
+            self.connection.rejected(&credentials);
+            rejected = Some((credentials, posted));
+        }
+    }
+
+    /// Returns whether the server is reachable and rejects a ping in this session.
+    async fn has_forgotten(&self, session: &Arc<str>, headers: &Headers) -> bool {
+        let request = ClientRequest::PingRequest(PingRequest::default());
+        let ping = JsonRpcMessage::request(request, RequestId::String("session-check".into()));
+        let pinged = timeout(PING_WITHIN, self.post(&ping, Some(session), headers)).await;
+        match pinged {
+            Ok(Ok(StreamableHttpPostResponse::Json(JsonRpcMessage::Error(failure), _))) => {
+                failure.error.code != ErrorCode::METHOD_NOT_FOUND
+            }
+            Ok(Err(Error::HttpStatus(response))) => response.status != 429,
+            Ok(Ok(_) | Err(Error::Client(_) | Error::Io(_))) | Err(_) => false,
+            Ok(Err(_)) => true,
+        }
+    }
+}
+
+impl StreamableHttpClient for HttpClient {
+    type Error = reqwest::Error;
+
+    async fn post_message(
+        &self,
+        _: Arc<str>,
+        message: ClientJsonRpcMessage,
+        session: Option<Arc<str>>,
+        _: Option<String>,
+        headers: Headers,
+    ) -> Posted {
+        let posted = self.post(&message, session.as_ref(), &headers).await;
+        let Some(session) = session else {
+            return posted;
+        };
+        // An internal error may have come after the effect, so it never permits a repetition.
+        let was_rejected = match &posted {
+            Ok(StreamableHttpPostResponse::Json(JsonRpcMessage::Error(failure), _)) => {
+                failure.error.code != ErrorCode::INTERNAL_ERROR
+            }
+            Err(Error::HttpStatus(response)) if response.status != 429 => false,
+            Err(Error::UnexpectedServerResponse(text)) if text.starts_with("HTTP 4") => true,
+            Err(Error::AuthRequired(_)) => true,
+            Err(Error::SessionExpired) => {
+                self.is_lost.store(true, Ordering::Relaxed);
+                return posted;
+            }
+            Ok(_) | Err(_) => return posted,
+        };
+        if !self.has_forgotten(&session, &headers).await {
+            return posted;
+        }
+        self.is_lost.store(true, Ordering::Relaxed);
+        if was_rejected {
+            Err(Error::SessionExpired)
+        } else if posted.is_err() {
+            posted
+        } else {
+            // Such an error often has no id, and the request would wait for its timeout.
+            let message = "the server reported an internal error, and has lost the session";
+            Err(Error::UnexpectedServerResponse(message.into()))
+        }
+    }
+
+    async fn delete_session(
+        &self,
+        _: Arc<str>,
+        session: Arc<str>,
+        _: Option<String>,
+        headers: Headers,
+    ) -> Result<(), Error> {
+        if self.is_lost.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let (_, url, headers) = self.authorise(headers).await?;
+        let client = self.connection.client();
+        let deleted = client.delete_session(url, session, None, headers).await;
+        deleted.map_err(without_url)
+    }
+
+    async fn get_stream(
+        &self,
+        _: Arc<str>,
+        session: Option<Arc<str>>,
+        last_event: Option<String>,
+        _: Option<String>,
+        headers: Headers,
+    ) -> Result<BoxStream<'static, Result<Sse, SseError>>, Error> {
+        let (_, url, headers) = self.authorise(headers).await?;
+        let client = self.connection.client();
+        let size = MESSAGE_BYTES_MAX;
+        let stream = client
+            .get_stream_with_max_sse_event_size(url, session, last_event, None, headers, size);
+        stream.await.map_err(without_url)
+    }
+}
+
+/// The HTTP error behind a failed request.
+pub fn cause(error: &ServiceError) -> Option<&Error> {
+    let ServiceError::TransportSend(sent) = error else {
+        return None;
+    };
+    sent.error.downcast_ref()
+}
+
+/// Returns whether the server rejected a request because it does not know the session.
+pub fn is_session_lost(error: &ServiceError) -> bool {
+    matches!(cause(error), Some(Error::SessionExpired))
+}
+
+pub fn is_unauthorised(error: &Error) -> bool {
+    matches!(error, Error::AuthRequired(_))
+        || matches!(error, Error::UnexpectedServerResponse(text) if text.starts_with("HTTP 401"))
+}
+
+/// The reason why no credentials were available, if nothing was sent for that reason.
+pub fn missing_credentials(error: &Error) -> Option<&CredentialsError> {
+    let Error::Io(error) = error else {
+        return None;
+    };
+    error.get_ref()?.downcast_ref()
+}
+
+/// The URL may have a secret in its query.
+fn without_url(error: Error) -> Error {
+    if let Error::Client(error) = error {
+        Error::Client(error.without_url())
+    } else {
+        error
+    }
+}

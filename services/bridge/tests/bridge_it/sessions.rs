@@ -1,0 +1,171 @@
+//! An MCP server over HTTP that forgets its sessions and rotates its token.
+
+use std::{
+    fs,
+    sync::{Arc, Mutex},
+};
+
+use axum::{
+    Json, Router,
+    extract::State,
+    http::{HeaderMap, StatusCode},
+    response::{IntoResponse as _, Response},
+    routing::post,
+};
+use bridge::mcp::import;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::net::TcpListener;
+use worker::Reply;
+
+use crate::{served::Served, world::directory};
+
+#[derive(Default)]
+struct Server {
+    /// The number of the only valid session.
+    session: u32,
+    /// The status and the JSON-RPC error code for an unknown session. Without a code the body is text.
+    rejection: (u16, Option<i32>),
+    token: String,
+    calls: u32,
+}
+
+type Shared = Arc<Mutex<Server>>;
+
+async fn serve(
+    State(server): State<Shared>,
+    headers: HeaderMap,
+    Json(request): Json<Value>,
+) -> Response {
+    let mut server = server.lock().unwrap();
+    let header = |name| headers.get(name).map(|it| it.to_str().unwrap());
+    if header("authorization") != Some(&server.token) {
+        return StatusCode::UNAUTHORIZED.into_response();
+    }
+    let result =
+        |result: Value| Json(json!({ "jsonrpc": "2.0", "id": request["id"], "result": result }));
+    let session = server.session.to_string();
+    if request["method"] == "initialize" {
+        let hello = json!({
+            "protocolVersion": "2025-11-25", "capabilities": { "tools": {} },
+            "serverInfo": { "name": "forgetful", "version": "1.0.0" },
+        });
+        return ([("mcp-session-id", session)], result(hello)).into_response();
+    }
+    if header("mcp-session-id") != Some(&session) {
+        let (status, code) = server.rejection;
+        let status = StatusCode::from_u16(status).unwrap();
+        let error = json!({ "code": code, "message": "unknown session" });
+        return match code {
+            Some(_) => (
+                status,
+                Json(json!({ "jsonrpc": "2.0", "id": null, "error": error })),
+            )
+                .into_response(),
+            None => (status, "unknown session").into_response(),
+        };
+    }
+    match request["method"].as_str().unwrap() {
+        "tools/list" => {
+            result(json!({ "tools": [{ "name": "write", "inputSchema": { "type": "object" } }] }))
+        }
+        "tools/call" => {
+            server.calls += 1;
+            result(
+                json!({ "content": [{ "type": "text", "text": format!("by {}", server.token) }] }),
+            )
+        }
+        _ if request["id"].is_null() => return StatusCode::ACCEPTED.into_response(),
+        _ => result(json!({})),
+    }
+    .into_response()
+}
+
+async fn attached() -> (Shared, Served, TempDir) {
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let directory = directory();
+    let file = directory.path().join("token");
+    fs::write(&file, "first-secret-token").unwrap();
+    let server = Arc::new(Mutex::new(Server {
+        rejection: (400, None),
+        token: "first-secret-token".to_owned(),
+        ..Server::default()
+    }));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let remote = json!({ "http": {
+        "url": format!("http://{}/mcp", listener.local_addr().unwrap()),
+        "private": true, "headers": { "Authorization": { "file": file } },
+    } });
+    let routes = Router::new().route("/mcp", post(serve));
+    let routes = routes.with_state(Arc::clone(&server));
+    tokio::spawn(async { axum::serve(listener, routes).await });
+    let remote = serde_json::from_value(remote).unwrap();
+    let offered = import::ask(remote, import::Timeouts::default()).await;
+    (
+        server,
+        Served::with(offered.unwrap().found.tools).await,
+        directory,
+    )
+}
+
+fn done() -> Reply {
+    Reply::Output(json!({ "text": "by [REDACTED]" }))
+}
+
+#[tokio::test]
+async fn a_call_that_a_restarted_server_rejects_is_sent_once_in_a_new_session() {
+    let (server, bridge, _directory) = attached().await;
+    let rejections = [
+        (404, None),
+        (400, None),
+        (400, Some(-32000)),
+        (401, None),
+        (403, None),
+        (410, Some(-32600)),
+        (200, Some(-32001)),
+    ];
+    for (count, rejection) in (1..).zip(rejections) {
+        {
+            let mut server = server.lock().unwrap();
+            (server.session, server.rejection) = (count, rejection);
+        }
+        assert_eq!(bridge.call("write").await, done(), "{rejection:?}");
+        assert_eq!(server.lock().unwrap().calls, count, "{rejection:?}");
+    }
+    bridge.done().await;
+}
+
+#[tokio::test]
+async fn after_a_server_error_for_an_unknown_session_the_next_call_works() {
+    let (server, bridge, _directory) = attached().await;
+    for (session, rejection) in [(1, (500, None)), (2, (500, Some(-32603)))] {
+        {
+            let mut server = server.lock().unwrap();
+            (server.session, server.rejection) = (session, rejection);
+        }
+        // The call succeeds if the tools were due to be listed, because that request comes first.
+        match bridge.call("write").await {
+            Reply::Error(failure) => assert!(failure.may_have_been_done, "{failure:?}"),
+            reply => assert_eq!(reply, done()),
+        }
+        assert_eq!(bridge.call("write").await, done(), "{rejection:?}");
+    }
+    bridge.done().await;
+}
+
+#[tokio::test]
+async fn a_rotated_token_is_used_and_an_outdated_one_is_reported() {
+    let (server, bridge, directory) = attached().await;
+    "second-secret-token".clone_into(&mut server.lock().unwrap().token);
+    let Reply::Error(failure) = bridge.call("write").await else {
+        panic!("the outdated token was accepted");
+    };
+    assert_eq!(
+        (&*failure.code, failure.may_have_been_done),
+        ("TOOL_UNAUTHORIZED", false)
+    );
+    fs::write(directory.path().join("token"), "second-secret-token").unwrap();
+    assert_eq!(bridge.call("write").await, done());
+    assert_eq!(server.lock().unwrap().calls, 1);
+    bridge.done().await;
+}

@@ -1,0 +1,299 @@
+//! The response to a call: the tool's own result, or the reason why there is none.
+
+use bridge::mcp::native::NativeResult;
+use contracts::{
+    canonical::decimal,
+    operations::{
+        execution::{Corrected, GetOutput, StepStatus, StepSummary},
+        explanation::{Explained, Standing},
+        trace::StepValues,
+    },
+    plan::{Finding, Status},
+};
+use rmcp::{
+    ErrorData,
+    model::{CallToolResult, ContentBlock, Task, TaskStatus},
+};
+use serde_json::{Map, Value, json};
+
+/// The id of the only step of a call.
+pub const STEP: &str = "call";
+
+/// The location of a call's arguments in its plan.
+const ARGUMENTS: &str = "/steps/0/with";
+
+/// The field of a result's `_meta` that describes its execution.
+const EXECUTION: &str = "control-plane/execution";
+
+/// The time after which a client polls a task again.
+const POLL_MS: u64 = 2_000;
+
+/// The most characters of corrected arguments that a result quotes.
+const CORRECTION_CHARS_MAX: usize = 4000;
+
+/// How to respond about one execution.
+pub struct Response<'a> {
+    pub output: &'a GetOutput,
+    pub console_url: &'a str,
+    /// Whether an earlier, identical request started the execution.
+    pub is_repeated: bool,
+    /// Clients reject a success without structured content from a tool that has an output schema.
+    pub has_output_schema: bool,
+}
+
+impl Response<'_> {
+    /// The result of a tool. The error is the attached server's own.
+    pub fn tool_result(&self) -> Result<CallToolResult, ErrorData> {
+        let is_ended = self.output.execution.status.is_terminal();
+        let mut result = if is_ended {
+            ended(self.output)?
+        } else {
+            let mut pending = CallToolResult::success(vec![ContentBlock::text(self.pending())]);
+            pending.is_error = Some(self.has_output_schema);
+            pending
+        };
+        if is_ended && self.is_repeated && !is_unknown(self.output) {
+            result.content.push(ContentBlock::text(format!(
+                "Note from the control plane: this is the replayed result of an identical earlier call \
+                 (execution {}). The tool was not called again.",
+                self.output.execution.execution_id
+            )));
+        }
+        let steps = self.output.execution.steps.iter().flatten();
+        for corrected in steps
+            .filter(|_| is_ended)
+            .filter_map(|step| self.correction(step))
+        {
+            result.content.push(ContentBlock::text(corrected));
+        }
+        let meta = result.meta.get_or_insert_default();
+        meta.0.insert(EXECUTION.to_owned(), self.meta());
+        Ok(result)
+    }
+
+    /// The output of a prompt or resource action. These requests can report a problem only as an error.
+    pub fn output(&self) -> Result<Value, ErrorData> {
+        let values = call_values(self.output);
+        if let Some(output) = values.and_then(|values| values.output.clone()) {
+            return Ok(output);
+        }
+        if let Some(NativeResult::Error(error)) = native(self.output) {
+            return Err(error);
+        }
+        let message = if self.output.execution.status.is_terminal() {
+            failure(self.output)
+        } else {
+            let link = self.link();
+            let state = state(self.output);
+            format!("Not available yet. {state}\n{link}\nRepeat this request later.")
+        };
+        let data = json!({ EXECUTION: self.meta() });
+        Err(ErrorData::internal_error(message, Some(data)))
+    }
+
+    /// Without this note, the model would take the result for that of its own arguments.
+    fn correction(&self, step: &StepSummary) -> Option<String> {
+        let Corrected { by, reason, .. } = step.corrected.as_ref()?;
+        let mut values = self.output.values.iter().flatten();
+        let inputs = values
+            .find(|it| it.step_id == step.id)?
+            .inputs
+            .as_ref()?
+            .to_string();
+        let inputs = decimal::untag(&inputs);
+        let shown: String = inputs.chars().take(CORRECTION_CHARS_MAX).collect();
+        let cut = if shown.len() < inputs.len() {
+            "…"
+        } else {
+            ""
+        };
+        Some(format!(
+            "Note from the control plane: `{by}` changed the arguments of step `{}` to {shown}{cut}. Reason: \
+             {reason}",
+            step.id
+        ))
+    }
+
+    fn pending(&self) -> String {
+        let id = self.output.execution.execution_id;
+        let mut steps = self.output.execution.steps.iter().flatten();
+        let headline = if steps.any(|it| it.attempts > 0 && it.status != StepStatus::RetryWait) {
+            "NOT FINISHED YET"
+        } else {
+            "NOT EXECUTED YET"
+        };
+        format!(
+            "{headline}: this call is pending as execution {id}. {}\n{}\nIt continues automatically, so do \
+             not call the tool again. To get its result, call `wait_for_result` with \
+             {{\"executionId\": \"{id}\"}}. If it is still pending after a few waits, stop, give the user \
+             the link, and call `wait_for_result` again later.",
+            state(self.output),
+            self.link()
+        )
+    }
+
+    fn link(&self) -> String {
+        match self.approval_url() {
+            Some(url) => format!("Approval link: {url}"),
+            None => format!("Status link: {}", self.url()),
+        }
+    }
+
+    fn url(&self) -> String {
+        let id = self.output.execution.execution_id;
+        format!("{}/executions/{id}", self.console_url)
+    }
+
+    fn approval_url(&self) -> Option<String> {
+        let is_awaited = reasons(self.output).any(|it| it.kind == Standing::Approval);
+        is_awaited.then(|| self.url())
+    }
+
+    fn meta(&self) -> Value {
+        let mut meta = Map::new();
+        meta.insert("id".to_owned(), json!(self.output.execution.execution_id));
+        meta.insert("status".to_owned(), json!(status(self.output)));
+        if self.is_repeated {
+            meta.insert("replayed".to_owned(), json!(true));
+        }
+        if let Some(url) = self.approval_url() {
+            meta.insert("approvalUrl".to_owned(), json!(url));
+        }
+        Value::Object(meta)
+    }
+}
+
+/// Returns whether an effect may have happened without any response from the tool. A tool that reported an
+/// error has responded: its caller knows as much as after a direct call.
+pub fn is_unknown(output: &GetOutput) -> bool {
+    let mut steps = output.execution.steps.iter().flatten();
+    steps.any(|step| {
+        let mut values = output.values.iter().flatten();
+        let has_response = values.any(|it| it.step_id == step.id && it.native.is_some());
+        let doubt = step.may_have_been_done.as_ref();
+        doubt.is_some_and(|doubt| !has_response || doubt.attempts != [step.attempts])
+    })
+}
+
+/// The sentences that describe the state of an execution.
+pub fn reasons(output: &GetOutput) -> impl Iterator<Item = &Explained> {
+    output.explanation.iter().flatten()
+}
+
+pub fn error(message: impl Into<String>) -> CallToolResult {
+    CallToolResult::error(vec![ContentBlock::text(message)])
+}
+
+/// A result with structured content, and the same JSON as text.
+pub fn structured(value: Value) -> CallToolResult {
+    let text = ContentBlock::text(decimal::untag(&value.to_string()));
+    let mut result = CallToolResult::success(vec![text]);
+    result.structured_content = Some(value);
+    result
+}
+
+/// An execution, for a caller who requests it by its id.
+pub fn summary(output: &GetOutput) -> Value {
+    let record = &output.execution;
+    let outputs = output.values.iter().flatten();
+    let outputs = outputs.filter_map(|it| Some((it.step_id.to_string(), it.output.clone()?)));
+    json!({
+        "executionId": record.execution_id,
+        "status": record.status,
+        "verdict": record.verdict,
+        "riskTier": record.risk_tier,
+        "outputs": outputs.collect::<Map<_, _>>(),
+        "explanation": output.explanation,
+        "findings": record.findings,
+    })
+}
+
+pub fn task(output: &GetOutput) -> Task {
+    let record = &output.execution;
+    let task = Task::new(
+        record.execution_id.to_string(),
+        TaskStatus::Working,
+        record.created_at.to_string(),
+        record.updated_at.to_string(),
+    );
+    let task = task.with_poll_interval_ms(POLL_MS);
+    match reasons(output).next() {
+        Some(reason) => task.with_status_message(reason.text.clone()),
+        None => task,
+    }
+}
+
+/// The reason why an execution did not complete, in words that a model can act on.
+pub fn failure(output: &GetOutput) -> String {
+    let record = &output.execution;
+    let findings: Vec<&Finding> = record.findings.iter().flatten().collect();
+    let mut lines: Vec<String> = Vec::new();
+    if is_unknown(output) {
+        lines.push(
+            "OUTCOME UNKNOWN: the call may or may not have taken effect. Check before you try another \
+             way. For 24 hours, an identical call returns this message until an operator resolves the \
+             execution. If you have verified that nothing happened, repeat the call with the extra argument \
+             `_callId` set to a new string."
+                .to_owned(),
+        );
+        lines.push(state(output));
+    } else if findings.is_empty() {
+        lines.push(state(output));
+    } else {
+        lines.push("Nothing was done, because of these errors:".to_owned());
+        // The caller of one tool knows nothing of steps.
+        lines.extend(findings.iter().map(|finding| {
+            let path = finding.path.strip_prefix(ARGUMENTS);
+            let path = path.map(|path| path.strip_prefix("/$literal").unwrap_or(path));
+            let path = path.unwrap_or(&finding.path);
+            format!("- `{path}`: {} ({})", finding.message, finding.code)
+        }));
+    }
+    lines.push(format!("Execution id: {}", record.execution_id));
+    lines.join("\n")
+}
+
+fn state(output: &GetOutput) -> String {
+    let sentences: Vec<&str> = reasons(output).map(|it| it.text.as_str()).collect();
+    sentences.join(" ")
+}
+
+/// The result of a finished execution. A step that completed counts even if its run was cancelled.
+fn ended(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
+    let value = call_values(output).and_then(|values| values.output.as_ref());
+    match (native(output), value) {
+        (Some(NativeResult::Result(result)), _) => Ok(*result),
+        (Some(NativeResult::Error(error)), _) => Err(error),
+        (None, Some(value)) => Ok(structured(value.clone())),
+        (None, None) if output.execution.status == Status::Completed => {
+            Ok(structured(summary(output)))
+        }
+        (None, None) => Ok(error(failure(output))),
+    }
+}
+
+/// The values of the only step, if the execution is the call of one action.
+fn call_values(output: &GetOutput) -> Option<&StepValues> {
+    let steps = output.execution.steps.as_ref()?;
+    let mut values = output.values.iter().flatten();
+    values.find(|it| steps.len() == 1 && it.step_id.as_str() == STEP)
+}
+
+/// The attached server's response, unless an earlier attempt has an unknown outcome.
+fn native(output: &GetOutput) -> Option<NativeResult> {
+    let values = call_values(output).filter(|_| !is_unknown(output))?;
+    NativeResult::decode(values.native.as_ref()?, values.output.as_ref())
+}
+
+fn status(output: &GetOutput) -> &'static str {
+    let record = &output.execution;
+    let code = record.failure.as_ref().map(|failure| failure.code.as_str());
+    let has_output = call_values(output).is_some_and(|values| values.output.is_some());
+    match code {
+        _ if !record.status.is_terminal() => "pending",
+        _ if has_output || record.status == Status::Completed => "completed",
+        _ if is_unknown(output) => "unknown",
+        Some("policy" | "POLICY_BLOCKED" | "APPROVAL_REJECTED" | "APPROVAL_EXPIRED") => "denied",
+        Some(_) | None => "failed",
+    }
+}

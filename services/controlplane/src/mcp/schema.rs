@@ -1,0 +1,154 @@
+//! Schemas in a form that MCP clients and model APIs accept. Some of them reject the whole tool list because
+//! of one unusual schema. An ordinary schema is listed unchanged, and the planner always validates against
+//! the original.
+
+use serde_json::{Map, Value, json};
+
+type Object = Map<String, Value>;
+
+/// Keywords that the APIs of models reject at the top of an input schema.
+const COMBINATORS: [&str; 3] = ["allOf", "anyOf", "oneOf"];
+
+/// How many references and combinators are followed from the top of a schema.
+const MERGED_MAX: usize = 64;
+
+/// An input schema as one object with properties.
+pub fn input(original: &Value) -> Object {
+    let mut schema = original.as_object().cloned().unwrap_or_default();
+    let mut parts = Vec::new();
+    collect_parts(original, original, true, &mut parts);
+    if !parts.is_empty() {
+        merge(&mut schema, &parts);
+    }
+    for keyword in COMBINATORS.iter().chain(&["$ref", "enum", "const", "not"]) {
+        schema.shift_remove(*keyword);
+    }
+    schema.insert("type".to_owned(), json!("object"));
+    repair_properties(&mut schema);
+    schema
+}
+
+/// An output schema, or `None` if it does not describe an object or if clients cannot compile it.
+pub fn output(original: &Value) -> Option<Object> {
+    let mut schema = original.as_object()?.clone();
+    if schema.get("type") != Some(&json!("object")) || !is_portable(original, original) {
+        return None;
+    }
+    // Clients cache validators by `$id`, so two tools with the same one would share a schema.
+    schema.shift_remove("$id");
+    repair_properties(&mut schema);
+    Some(schema)
+}
+
+/// Collects the schemas that `schema` refers to or combines, and whether each one always applies.
+fn collect_parts<'a>(
+    root: &'a Value,
+    schema: &'a Value,
+    applies: bool,
+    parts: &mut Vec<(&'a Value, bool)>,
+) {
+    let target = schema.get("$ref").and_then(|it| resolve(root, it));
+    let branches = COMBINATORS.iter().flat_map(|keyword| {
+        let branches = schema.get(keyword).and_then(Value::as_array);
+        let applies = applies && *keyword == "allOf";
+        branches.into_iter().flatten().map(move |it| (it, applies))
+    });
+    for part in target.map(|it| (it, applies)).into_iter().chain(branches) {
+        let is_known = parts.iter().any(|(known, _)| std::ptr::eq(*known, part.0));
+        if !is_known && parts.len() < MERGED_MAX {
+            parts.push(part);
+            collect_parts(root, part.0, part.1, parts);
+        }
+    }
+}
+
+/// Adds the properties of all parts. A property that differs between parts accepts each of their forms.
+fn merge(schema: &mut Object, parts: &[(&Value, bool)]) {
+    let own = Value::Object(schema.clone());
+    let mut forms: Vec<(&String, Vec<&Value>)> = Vec::new();
+    let mut required: Vec<&Value> = Vec::new();
+    for (part, applies) in [(&own, true)].iter().chain(parts) {
+        let properties = part.get("properties").and_then(Value::as_object);
+        for (name, form) in properties.into_iter().flatten() {
+            match forms.iter_mut().find(|(known, _)| *known == name) {
+                Some((_, known)) if known.contains(&form) => {}
+                Some((_, known)) => known.push(form),
+                None => forms.push((name, vec![form])),
+            }
+        }
+        let names = part.get("required").and_then(Value::as_array);
+        for name in names.filter(|_| *applies).into_iter().flatten() {
+            if !required.contains(&name) {
+                required.push(name);
+            }
+        }
+    }
+    let properties = forms.into_iter().map(|(name, forms)| match forms[..] {
+        [only] => (name.clone(), only.clone()),
+        _ => (name.clone(), json!({ "anyOf": forms })),
+    });
+    schema.insert("properties".to_owned(), properties.collect());
+    if !required.is_empty() {
+        schema.insert("required".to_owned(), json!(required));
+    }
+}
+
+/// Replaces the boolean schemas of top-level properties with equivalent objects.
+fn repair_properties(schema: &mut Object) {
+    let properties = schema.get_mut("properties").and_then(Value::as_object_mut);
+    for property in properties.into_iter().flat_map(Map::values_mut) {
+        if let Value::Bool(accepts) = property {
+            *property = if *accepts {
+                json!({})
+            } else {
+                json!({ "not": {} })
+            };
+        }
+    }
+}
+
+fn resolve<'a>(root: &'a Value, reference: &Value) -> Option<&'a Value> {
+    root.pointer(reference.as_str()?.strip_prefix('#')?)
+}
+
+/// Returns whether every reference is a local pointer, and every pattern is valid in JavaScript's Unicode
+/// mode. The TypeScript SDK compiles all output schemas when it lists the tools.
+fn is_portable(root: &Value, part: &Value) -> bool {
+    match part {
+        Value::Array(items) => items.iter().all(|item| is_portable(root, item)),
+        Value::Object(fields) => fields.iter().all(|(name, value)| match (&**name, value) {
+            ("$ref", Value::String(_)) => resolve(root, value).is_some(),
+            ("pattern", Value::String(pattern)) => is_portable_pattern(pattern),
+            ("patternProperties", Value::Object(patterns)) => {
+                patterns.keys().all(|it| is_portable_pattern(it)) && is_portable(root, value)
+            }
+            _ => is_portable(root, value),
+        }),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
+    }
+}
+
+/// Rejects the usual syntax of other dialects: inline flags, `(?P<name>`, and escapes such as `\A` or `\_`.
+fn is_portable_pattern(pattern: &str) -> bool {
+    let mut rest = pattern.chars();
+    let mut is_in_class = false;
+    while let Some(c) = rest.next() {
+        match c {
+            '\\' => match rest.next() {
+                Some('-') if is_in_class => {}
+                Some(next) if r"^$\.*+?()[]{}|/bBdDsSwWfnrtvcxupPk0123456789".contains(next) => {}
+                Some(_) | None => return false,
+            },
+            '[' => is_in_class = true,
+            ']' => is_in_class = false,
+            '(' if !is_in_class => {
+                let group = rest.as_str().strip_prefix('?');
+                if group.is_some_and(|group| !group.starts_with([':', '=', '!', '<'])) {
+                    return false;
+                }
+            }
+            _ => {}
+        }
+    }
+    true
+}

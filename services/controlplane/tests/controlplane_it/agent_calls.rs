@@ -1,0 +1,226 @@
+//! Tool calls through `/mcp`, together with approvals, corrections, holds, restarts and replay.
+
+use futures::future::join_all;
+use serde_json::{Value, json};
+
+use crate::agent::{Office, text};
+
+fn execution(result: &Value) -> &Value {
+    &result["_meta"]["control-plane/execution"]
+}
+
+fn id(result: &Value) -> &str {
+    execution(result)["id"].as_str().unwrap()
+}
+
+/// The id of a call that is pending.
+#[track_caller]
+fn pending(result: &Value) -> String {
+    assert_eq!(execution(result)["status"], "pending", "{result}");
+    id(result).to_owned()
+}
+
+#[track_caller]
+fn contains(block: &Value, part: &str) {
+    assert!(block["text"].as_str().unwrap().contains(part), "{block}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_collected_result_or_error_is_never_returned_again() {
+    let mut office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let error = json!({ "content": [text("no such folder")], "isError": true });
+    let image = json!({ "type": "image", "mimeType": "image/png", "data": "AAAA" });
+    let mixed =
+        json!({ "content": [text("a"), image, text("b")], "structuredContent": { "n": 1 } });
+    let data =
+        json!({ "$ref": "#", "age": { "$gte": 21 }, "id": u64::MAX, "b": { "$literal": 1 } });
+    let mut expected = Vec::new();
+    for _ in 0..5 {
+        for arguments in [
+            json!({ "reply": error }),
+            json!({ "reply": mixed, "data": data }),
+        ] {
+            let mut result = agent.call("office__set", arguments.clone()).await;
+            result.as_object_mut().unwrap().remove("_meta");
+            assert_eq!(result, arguments["reply"]);
+            expected.push(arguments);
+        }
+    }
+    assert_eq!(office.calls(), expected);
+
+    // An explicit key names one call for ever.
+    let keyed = json!({ "_callId": "once" });
+    let first = agent.call("office__set", keyed.clone()).await;
+    let second = agent.call("office__set", keyed).await;
+    assert_eq!(id(&first), id(&second));
+    assert_eq!(execution(&second)["replayed"], true);
+    assert_eq!(office.calls().len(), 11);
+
+    // After a restart, intake finds the latest repetition in the log.
+    office.world.kill9().await;
+    office.world.again().await;
+    let agent = office.agent(0).await;
+    let restarted = agent.call("office__set", json!({ "reply": error })).await;
+    assert_eq!(execution(&restarted)["replayed"], Value::Null);
+    office.replays_without_differences();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn identical_calls_share_one_approval_and_one_effect() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let results = join_all((0..8).map(|_| agent.call("office__send", json!({})))).await;
+    let first = pending(&results[0]);
+    assert!(results.iter().all(|it| pending(it) == first), "{results:?}");
+    assert_eq!(results[0]["isError"], false);
+    let link = execution(&results[0])["approvalUrl"].as_str().unwrap();
+    for part in ["NOT EXECUTED YET", link, "wait_for_result"] {
+        contains(&results[0]["content"][0], part);
+    }
+
+    office.approve(&first);
+    let replayed = patient.call("office__send", json!({})).await;
+    assert_eq!(
+        (id(&replayed), &replayed["content"][0]),
+        (&*first, &text("call 1"))
+    );
+    contains(&replayed["content"][1], "replayed result");
+
+    // A rejection is delivered once.
+    let second = pending(&agent.call("office__send", json!({})).await);
+    assert_ne!(second, first);
+    office
+        .world
+        .ask(&["execution", "reject", &second, "--reason", "not today"]);
+    let denied = patient.wait_for(&second).await;
+    assert_eq!(
+        (&denied["isError"], &execution(&denied)["status"]),
+        (&json!(true), &json!("denied"))
+    );
+    contains(&denied["content"][0], "not today");
+    assert_ne!(
+        pending(&agent.call("office__send", json!({})).await),
+        second
+    );
+
+    // Clients reject a success without structured content from a tool with an output schema.
+    let typed = agent.call("office__send_typed", json!({})).await;
+    assert_eq!(
+        (&typed["isError"], &typed["structuredContent"]),
+        (&json!(true), &Value::Null)
+    );
+    assert_eq!(office.calls().len(), 1);
+    office.replays_without_differences();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cancellation_ends_its_own_call_and_a_disconnect_is_shown_to_approvers() {
+    let office = Office::open().await;
+    let (agent, other) = (office.agent(0).await, office.agent(0).await);
+    let cancelled = pending(&agent.call("office__send", json!({ "to": "a" })).await);
+    let kept = pending(&other.call("office__send", json!({ "to": "b" })).await);
+    // Both requests have the id 1 in their sessions.
+    agent.cancel(1).await;
+    let ended = office.patient_agent().await.wait_for(&cancelled).await;
+    contains(&ended["content"][0], "the user pressed stop");
+
+    assert_eq!(office.approval(&kept)["callerDisconnectedAt"], Value::Null);
+    other.disconnect().await;
+    assert!(office.approval(&kept)["callerDisconnectedAt"].is_string());
+    let shown = office.world.type_in(&["approvals"]).out;
+    assert!(shown.contains("disconnected"), "{shown}");
+    pending(&agent.wait_for(&kept).await);
+    assert_eq!(office.approval(&kept)["callerDisconnectedAt"], Value::Null);
+    assert_eq!(office.calls().len(), 0);
+    office.replays_without_differences();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_outcome_is_not_repeated_until_an_operator_resolves_it() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let crash = || agent.call("office__set", json!({ "reply": "crash" }));
+    let (first, second) = (crash().await, crash().await);
+    assert_eq!(
+        (id(&first), &execution(&second)["status"]),
+        (id(&second), &json!("unknown"))
+    );
+    contains(&second["content"][0], "OUTCOME UNKNOWN");
+    assert_eq!(office.calls().len(), 1);
+
+    let output = r#"{"text": "done by hand"}"#;
+    let words = ["--done", "--output", output, "--reason", "it is in the log"];
+    office
+        .world
+        .ask(&[&["execution", "resolve", id(&first), "call"], &words[..]].concat());
+    let resolved = crash().await;
+    assert_eq!(resolved["structuredContent"]["text"], "done by hand");
+    assert_eq!(office.calls().len(), 1);
+    assert_ne!(id(&crash().await), id(&first));
+    assert_eq!(office.calls().len(), 2);
+    office.replays_without_differences();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_agent_learns_of_holds_and_corrections() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let sent = pending(&agent.call("office__send", json!({ "to": "all" })).await);
+    let words = [
+        "--inputs",
+        r#"{"to": "team"}"#,
+        "--reason",
+        "too many recipients",
+    ];
+    office
+        .world
+        .ask(&[&["execution", "correct", &sent, "call"], &words[..]].concat());
+    pending(&agent.wait_for(&sent).await);
+    // The identical call returns once the corrected step waits for approval again.
+    assert_eq!(
+        pending(&agent.call("office__send", json!({ "to": "all" })).await),
+        sent
+    );
+
+    office.world.ask(&[
+        "hold",
+        "place",
+        "--skill",
+        "office",
+        "--reason",
+        "maintenance",
+    ]);
+    office.approve(&sent);
+    let held = agent.call("office__send", json!({ "to": "all" })).await;
+    contains(&held["content"][0], "maintenance");
+    assert_eq!(office.calls().len(), 0);
+
+    office.world.ask(&["hold", "lift", "--skill", "office"]);
+    let result = patient.wait_for(&sent).await;
+    assert_eq!(result["content"][0], text("call 1"));
+    contains(&result["content"][1], r#"{"to":"team"}"#);
+    assert_eq!(office.calls(), [json!({ "to": "team" })]);
+    office.replays_without_differences();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_plan_may_be_a_string_that_names_tools_and_runs_again_once_collected() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": {} },
+        { "id": "b", "uses": "office/set", "with": { "seen": { "$from": "/steps/a/output/text" } } },
+    ] });
+    let arguments = json!({ "text": "Set it twice", "plan": plan.to_string(), "_callId": null });
+    for expected in ["call 2", "call 4"] {
+        let result = agent.call("submit_plan", arguments.clone()).await;
+        assert_eq!(
+            result["structuredContent"]["outputs"]["b"]["text"], expected,
+            "{result}"
+        );
+    }
+    let invalid = agent.wait_for("latest").await;
+    assert_eq!(invalid["isError"], true);
+    contains(&invalid["content"][0], "invalid execution id `latest`");
+}

@@ -1,0 +1,147 @@
+//! `intent.submit` with `join`, and `execution.caller.report`.
+//!
+//! The executions of one sender's identical requests are numbered, and their ids follow from the numbers.
+//! The log alone therefore shows which one is the latest, and every replica finds the same one.
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use contracts::{
+    ids::ExecutionId,
+    operations::{
+        execution::{CallerReportInput, CallerReportOutput},
+        intent::Join,
+    },
+    problem::{Code, Problem},
+    subject::AggregateId,
+};
+use domain::execution::{
+    Execution,
+    intake::{self, Submission},
+};
+
+use crate::{
+    call::Call,
+    execution::{decided, status},
+    history::History,
+    intent::{self, Submitted},
+};
+
+/// The most requests whose latest number is cached. Without the cache, a search takes a number of lookups
+/// that is logarithmic in the number of repetitions.
+const CACHED_MAX: usize = 10_000;
+
+/// How often a request may lose the next number to an identical one that it cannot join.
+const ROUNDS_MAX: usize = 1000;
+
+/// The latest known number of each request, by the id of its first execution.
+#[derive(Default)]
+pub(crate) struct Repetitions(Mutex<HashMap<ExecutionId, u64>>);
+
+impl Repetitions {
+    fn latest(&self, first: ExecutionId) -> u64 {
+        self.numbers().get(&first).copied().unwrap_or(0)
+    }
+
+    fn remember(&self, first: ExecutionId, number: u64) {
+        let mut numbers = self.numbers();
+        if numbers.len() >= CACHED_MAX {
+            numbers.clear();
+        }
+        numbers.insert(first, number);
+    }
+
+    fn numbers(&self) -> MutexGuard<'_, HashMap<ExecutionId, u64>> {
+        // A panic cannot leave an entry half-written.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Joins the execution of the last identical request if that is permitted, and otherwise starts the next.
+pub(crate) async fn submit(
+    call: &Call<'_>,
+    submission: &Submission,
+    trace_id: Option<&str>,
+    join: Join,
+) -> Result<Submitted, Problem> {
+    let (workspace, request) = (&call.principal.workspace, submission.digest());
+    let id = |number| intake::repetition_id(workspace, &call.actor().id, &request, number);
+    let aggregate = |number| AggregateId::execution(workspace.clone(), id(number));
+    let repetitions = &call.intake.repetitions;
+    for _ in 0..ROUNDS_MAX {
+        let exists = |number| {
+            let aggregate = aggregate(number);
+            async move { call.intake.exists(&aggregate).await }
+        };
+        let latest = last_existing(repetitions.latest(id(1)), exists).await?;
+        if latest > 0 {
+            let history: History<Execution> = call.intake.load_if_there(&aggregate(latest)).await?;
+            // The outcome of a corrupt execution is unknown, so it is reported and not repeated.
+            let known = intake::existing(history.state(), id(latest));
+            let now = call.intake.host.now();
+            if known.is_err() || known.is_ok_and(|known| intake::is_joinable(known, join, now)) {
+                let mut output = intent::output(&history, id(latest))?;
+                output.joined = Some(true);
+                return Ok(Submitted {
+                    output,
+                    is_new: false,
+                    began: None,
+                });
+            }
+        }
+        let mut submitted = intent::store(call, id(latest + 1), submission, trace_id, true).await?;
+        repetitions.remember(id(1), latest + 1);
+        if submitted.is_new {
+            return Ok(submitted);
+        }
+        // A concurrent identical request took the number. It was unfinished while this one was in flight.
+        if join == Join::Always {
+            submitted.output.joined = Some(true);
+            return Ok(submitted);
+        }
+    }
+    let detail = "too many identical requests at once: retry later";
+    Err(Problem::new(Code::RateLimited, detail))
+}
+
+/// Finds the highest number that exists, given that the existing numbers count from 1 without gaps. The
+/// `hint` may be wrong in either direction.
+async fn last_existing<F>(hint: u64, exists: impl Fn(u64) -> F) -> Result<u64, Problem>
+where
+    F: Future<Output = Result<bool, Problem>>,
+{
+    let is_hint_valid = hint > 0 && exists(hint).await?;
+    let mut present = if is_hint_valid { hint } else { 0 };
+    let mut stride = 1;
+    while exists(present + stride).await? {
+        present += stride;
+        stride *= 2;
+    }
+    let mut absent = present + stride;
+    while absent - present > 1 {
+        let middle = present.midpoint(absent);
+        if exists(middle).await? {
+            present = middle;
+        } else {
+            absent = middle;
+        }
+    }
+    Ok(present)
+}
+
+pub(crate) async fn report(
+    call: &Call<'_>,
+    input: CallerReportInput,
+) -> Result<CallerReportOutput, Problem> {
+    let done = decided(call, input.execution_id, |known, now| {
+        intake::report_caller(known, input.state, call.actor(), now)
+    })
+    .await?;
+    Ok(CallerReportOutput {
+        execution_id: input.execution_id,
+        status: status(&done.history),
+        position: Some(done.history.position()),
+    })
+}

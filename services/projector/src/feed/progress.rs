@@ -1,0 +1,147 @@
+//! Forwards the progress reports of workers to the feeds of their executions. Reports are not stored, and a
+//! slow reader misses some.
+
+use std::{
+    collections::VecDeque,
+    future::pending,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use axum::response::sse::Event as Message;
+use contracts::{
+    progress::{PROGRESS_BYTES_MAX, SSE_EVENT, StepProgress},
+    subject::{AggregateId, PROGRESS_ROOT},
+};
+use host::process::Host;
+use journal::chain;
+use tokio::sync::broadcast::{
+    self,
+    error::{RecvError, TryRecvError},
+};
+
+/// The number of reports that are kept. A step can start before its caller has opened the feed, so a new
+/// reader first receives the recent reports of its execution.
+const RECENT_MAX: usize = 1024;
+
+struct Report {
+    execution: AggregateId,
+    json: String,
+}
+
+/// The recent progress reports of all executions.
+pub struct ProgressReports {
+    recent: Mutex<VecDeque<Arc<Report>>>,
+    live: broadcast::Sender<Arc<Report>>,
+}
+
+/// The progress reports of one execution, for one reader.
+pub struct ProgressWatch {
+    execution: AggregateId,
+    recent: VecDeque<Arc<Report>>,
+    live: broadcast::Receiver<Arc<Report>>,
+}
+
+impl Default for ProgressReports {
+    fn default() -> Self {
+        Self {
+            recent: Mutex::default(),
+            live: broadcast::Sender::new(RECENT_MAX),
+        }
+    }
+}
+
+impl ProgressReports {
+    /// Receives reports until the service stops.
+    pub async fn receive(&self, host: &Host) {
+        // Every replica has its own queue, because any of them may hold the feed.
+        let queue = format!("progress-{}", host.incarnation);
+        let subject = format!("{PROGRESS_ROOT}.>");
+        let mut reports = match host.journal.serve(&subject, &queue).await {
+            Ok(reports) => reports,
+            Err(error) => {
+                let reason = chain(&error);
+                return tracing::warn!(reason, "cannot subscribe to progress reports");
+            }
+        };
+        while let Some(Some(incoming)) = host.shutdown.run_until_cancelled(reports.next()).await {
+            if let Some(report) = Report::parse(&incoming.subject, &incoming.payload) {
+                self.add(Arc::new(report));
+            }
+        }
+    }
+
+    pub fn watch(&self, execution: &AggregateId) -> ProgressWatch {
+        let recent = self.recent();
+        let own = recent.iter().filter(|it| it.execution == *execution);
+        ProgressWatch {
+            execution: execution.clone(),
+            recent: own.cloned().collect(),
+            live: self.live.subscribe(),
+        }
+    }
+
+    fn add(&self, report: Arc<Report>) {
+        // INVARIANT: the lock is held while sending, so that a new reader gets each report exactly once.
+        let mut recent = self.recent();
+        if recent.len() >= RECENT_MAX {
+            recent.pop_front();
+        }
+        recent.push_back(Arc::clone(&report));
+        // Sending fails only if there is no reader.
+        let _ = self.live.send(report);
+    }
+
+    fn recent(&self) -> MutexGuard<'_, VecDeque<Arc<Report>>> {
+        // A panic cannot leave an entry half-written.
+        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Report {
+    /// The workspace comes from the subject, which the broker's permissions control.
+    fn parse(subject: &str, payload: &[u8]) -> Option<Self> {
+        if payload.len() > PROGRESS_BYTES_MAX {
+            return None;
+        }
+        let workspace = subject.strip_prefix(PROGRESS_ROOT)?.split('.').nth(1)?;
+        let progress: StepProgress = serde_json::from_slice(payload).ok()?;
+        Some(Self {
+            execution: AggregateId::execution(workspace.parse().ok()?, progress.execution_id),
+            json: serde_json::to_string(&progress).ok()?,
+        })
+    }
+
+    fn message(&self) -> Message {
+        Message::default().event(SSE_EVENT).data(&self.json)
+    }
+}
+
+impl ProgressWatch {
+    /// Returns a report that has arrived already.
+    pub fn ready(&mut self) -> Option<Message> {
+        if let Some(report) = self.recent.pop_front() {
+            return Some(report.message());
+        }
+        loop {
+            match self.live.try_recv() {
+                Ok(report) if report.execution == self.execution => return Some(report.message()),
+                Ok(_) | Err(TryRecvError::Lagged(_)) => {}
+                Err(TryRecvError::Empty | TryRecvError::Closed) => return None,
+            }
+        }
+    }
+
+    /// Waits for the next report. Never returns without a watch. Safe to cancel.
+    pub async fn next(watch: Option<&mut Self>) -> Message {
+        let Some(watch) = watch else {
+            return pending().await;
+        };
+        loop {
+            match watch.live.recv().await {
+                Ok(report) if report.execution == watch.execution => return report.message(),
+                Ok(_) | Err(RecvError::Lagged(_)) => {}
+                Err(RecvError::Closed) => return pending().await,
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Repeated requests, and the requester's reports that decide them.
+//!
+//! A client that repeats a request may have lost the response, or may want the effect again. The two cases
+//! differ in one fact: whether it has received the result. The client reports that fact, and an identical
+//! request joins the earlier execution until then.
+
+use contracts::{
+    canonical::Digest,
+    events::{
+        RULES,
+        executor::FailureCode,
+        intake::{CallerReported, CallerState},
+    },
+    facts::Actor,
+    ids::{ExecutionId, PrincipalId, WorkspaceId},
+    operations::intent::Join,
+    time::Timestamp,
+};
+use uuid::Uuid;
+
+use super::{
+    rejection::{Decision, Rejection, open},
+    submission::named,
+};
+use crate::{
+    execution::state::{Caller, Known},
+    record,
+};
+
+/// How long after its end an uncollected execution can be joined. A day covers an approval that is given
+/// overnight.
+pub const JOIN_WINDOW_MS: u64 = 24 * 60 * 60 * 1000;
+
+/// The id of the execution with this number among a sender's identical requests. Numbers count from 1
+/// without gaps, so concurrent requests compete for the same id and the log's append decides between them.
+pub fn repetition_id(
+    workspace: &WorkspaceId,
+    sender: &PrincipalId,
+    request: &Digest,
+    number: u64,
+) -> ExecutionId {
+    /// A namespace of this project, drawn at random once.
+    const NAMESPACE: Uuid = Uuid::from_u128(0x6c41_e9b3_2f7d_4a58_b0c6_91d4_7e35_a8f2);
+    let (request, number) = (request.to_string(), number.to_string());
+    let parts = [workspace.as_str(), sender.as_str(), &request, &number];
+    ExecutionId::of(named(&NAMESPACE, parts))
+}
+
+/// Returns whether an identical request joins this execution instead of starting a new one.
+pub fn is_joinable(known: &Known, join: Join, now: Timestamp) -> bool {
+    if join == Join::IfApprovalRequired && record::record(known).requires_approval != Some(true) {
+        return false;
+    }
+    if is_cancelled_without_effect(known) {
+        return false;
+    }
+    !known.is_ended()
+        || (known.collected_at().is_none() && now.since_ms(known.updated_at()) < JOIN_WINDOW_MS)
+}
+
+/// A cancelled execution in which no step was called has no result to collect.
+fn is_cancelled_without_effect(known: &Known) -> bool {
+    let is_cancelled = known.ends_by(FailureCode::Cancelled).is_some();
+    let mut steps = known.steps().into_iter().flatten();
+    is_cancelled
+        && steps.all(|(_, step)| {
+            !step.in_flight() && step.output().is_none() && step.in_doubt().is_none()
+        })
+}
+
+/// Records the state of the requester. Appends nothing if that is known already, or if the state does not
+/// apply: a report can always lose a race against the end of the execution, or against a retry.
+pub fn report_caller(known: &Known, state: CallerState, by: &Actor, now: Timestamp) -> Decision {
+    let requester = known.requester();
+    if by.person() != requester.person() {
+        return Err(Rejection::NotRequester(requester.person().clone()));
+    }
+    let is_news = match state {
+        CallerState::Disconnected => open(known).is_ok() && known.caller == Caller::Waiting,
+        CallerState::Waiting => open(known).is_ok() && known.caller != Caller::Waiting,
+        CallerState::Collected => known.is_ended() && known.collected_at().is_none(),
+    };
+    let event = CallerReported {
+        execution_id: known.id,
+        state,
+        by: by.clone(),
+        reported_at: now,
+        rules: RULES,
+    };
+    Ok(is_news.then(|| event.into()).into_iter().collect())
+}

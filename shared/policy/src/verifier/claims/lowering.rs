@@ -1,0 +1,96 @@
+//! Lowering the effect, risk or protective labels of an installed action.
+//!
+//! An import guesses effects, and may guess too high. An administrator corrects that by installing a new
+//! version with a reason. Outside development, that request is rejected until a second administrator sends
+//! the same manifest. Both requests and their reasons stay in the log.
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    events::intake::SkillInstallRequested,
+    facts::ActorType,
+    ids::{ActionName, WorkspaceId},
+    manifest::ActionDefinition,
+};
+use domain::{
+    catalogue::Catalogue,
+    skill::{InstallOutcome, Installation, Skill},
+};
+use skills::verify::Request;
+
+/// How long the first administrator's request counts.
+const CONFIRM_WITHIN_MS: u64 = 7 * 24 * 60 * 60 * 1000;
+
+/// The provenance of skills that are signed with a development key.
+const DEVELOPMENT: &str = "development";
+
+/// Describes what is missing before this request may lower anything. `None` if it may.
+pub(super) fn missing(
+    workspace: &WorkspaceId,
+    state: &Skill,
+    request: &Request<'_>,
+    catalogue: &Catalogue,
+) -> Option<String> {
+    let mut unanswered = state.unanswered();
+    let current = unanswered.find(|asked| asked.manifest == *request.manifest);
+    let Some(current) = current.filter(|asked| asked.lowering_reason.is_some()) else {
+        let remedy = "if that is intended, confirm it with `skill install --lower <reason>`";
+        return Some(remedy.to_owned());
+    };
+    if current.by.kind == ActorType::Agent {
+        return Some("an agent cannot lower it".to_owned());
+    }
+    // A development signature must not lower what was installed with a production signature.
+    let own = state.installations.values().filter(|it| is_installed(it));
+    let own = own.map(|it| &it.request.manifest.publisher.provenance);
+    let listed = catalogue.versions(workspace, request.skill_key);
+    let mut provenances = own.chain(listed.map(|skill| &skill.provenance));
+    let is_development = request.manifest.publisher.provenance == DEVELOPMENT
+        && provenances.all(|provenance| provenance == DEVELOPMENT);
+    let mut earlier = state.installations.values();
+    if is_development || earlier.any(|it| it.answer.is_some() && seconds(current, &it.request)) {
+        return None;
+    }
+    Some(format!(
+        "the request of `{}` is recorded; a second administrator must confirm it within seven days, with \
+         `skill install --lower <reason>` and the same signed manifest",
+        current.by.person()
+    ))
+}
+
+/// Returns whether `current` confirms the `earlier` request of another person.
+fn seconds(current: &SkillInstallRequested, earlier: &SkillInstallRequested) -> bool {
+    earlier.lowering_reason.is_some()
+        && earlier.by.kind != ActorType::Agent
+        && !earlier.by.shares_a_person_with(&current.by)
+        && current.requested_at.since_ms(earlier.requested_at) <= CONFIRM_WITHIN_MS
+        && earlier.manifest == current.manifest
+}
+
+/// The definitions of an action that were accepted as lowered after `version` was first installed. Later
+/// versions need no new confirmation to keep them.
+pub(super) fn accepted_since<'a>(
+    state: &'a Skill,
+    version: &'a str,
+    action: &'a ActionName,
+) -> impl Iterator<Item = ActionDefinition> + 'a {
+    // Reinstalling a version needs no confirmation, so only its first installation counts.
+    let mut seen = BTreeSet::new();
+    let installed = state.in_order().into_iter().filter(|it| is_installed(it));
+    installed
+        .filter(move |it| seen.insert(it.request.version.as_str()))
+        .skip_while(move |it| it.request.version.as_str() != version)
+        .filter(|it| it.request.lowering_reason.is_some())
+        .filter_map(move |it| {
+            it.request
+                .manifest
+                .skill_metadata()
+                .ok()?
+                .actions
+                .remove(action)
+        })
+}
+
+fn is_installed(installation: &Installation) -> bool {
+    matches!(installation.answer, Some(InstallOutcome::Installed(_)))
+}
