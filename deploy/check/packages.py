@@ -46,6 +46,7 @@ VALUES: dict[str, dict[str, Any]] = {
         "tls": {"secret": "public"},
         "access": {"principalsSecret": "principals"},
         "broker": {"tlsSecret": "broker"},
+        "networkPolicy": {"workers": [{"namespaceSelector": {}}]},
         "notices": {"secret": "notices", "consoleUrl": "https://control-plane.example.com"},
         "mcp": {"enabled": True, "url": "https://control-plane.example.com",
                 "identityProviders": ["https://id.example.com"]},
@@ -57,7 +58,7 @@ VALUES: dict[str, dict[str, Any]] = {
         "broker": {"enabled": False, "url": "tls://broker:4222"},
         "route": {"enabled": True, "hostnames": ["control-plane.example.com"], "parentRefs": [{"name": "public"}]},
         "preStop": {"sleep": {"seconds": 3}},
-        "settings": {"CONTROL_PLANE_LOG": "debug"},
+        "settings": {"CONTROL_PLANE_LOG": "debug", "CONTROL_PLANE_LIVE_EVENTS": 1e6},
         "networkPolicy": {"callers": [{"namespaceSelector": {}}], "egress": [{"ports": [{"port": 4318}]}]},
     },
 }
@@ -156,6 +157,8 @@ count = 0
 with helm_python.Chart.load(chart) as loaded:
     for name, values in accepted.items():
         for file in loaded.render(values, name="one", revision=1).values():
+            assert "e+0" not in file, f"a number is rendered with an exponent: {file}"
+            assert "one-broker:" not in file, f"a wildcard certificate cannot cover a broker's name: {file}"
             for document in filter(None, yaml.safe_load_all(file)):
                 count += 1
                 # The Gateway API is no part of Kubernetes' own schemas.

@@ -24,6 +24,8 @@ broker:
   # A secret with `tls.crt`, `tls.key` and `ca.crt` for the servers of this chart. Of another broker's
   # authority, `ca.crt` is enough.
   tlsSecret: ""
+  # The domain of the servers, which their certificate must cover: `<release>-broker.<namespace>.svc` by default.
+  domain: ""
   servers: 3
   image: nats:2.15.1-alpine
   durability: disk
@@ -80,7 +82,8 @@ storage:
   size: 10Gi
   className: ""
 
-# More settings of all services, by name; `controlplane service intake --help` lists them.
+# More settings of all services, by name; `controlplane service intake --help` lists them. `HTTPS_PROXY`,
+# `HTTP_PROXY` and `NO_PROXY` also apply to the MCP server. Allow the proxy in `networkPolicy.egress`.
 settings: {}
 
 resources:
@@ -100,7 +103,7 @@ probes:
   liveness: { periodSeconds: 10, failureThreshold: 6, timeoutSeconds: 2 }
 
 # Services answer for 5 s more after they are told to stop, while their probe says that they are not ready. So
-# they need no hook; one that sleeps gives slower load balancers more time.
+# they need no hook; one that sleeps gives slower load balancers more time. `sleep` needs Kubernetes 1.30.
 preStop: {}
 terminationGracePeriodSeconds: 30
 
@@ -112,6 +115,8 @@ networkPolicy:
   enabled: true
   # Who may ask intake and projector, beside pods of this namespace: peers as a NetworkPolicy has them.
   callers: []
+  # Workers and bridges in other namespaces that may connect to the broker, as NetworkPolicy peers.
+  workers: []
   # Where services may connect to, beside the broker, names and identity providers: rules of egress.
   egress: []
 

@@ -105,7 +105,6 @@ services:
   projector:
     <<: *service
     command: [service, projector]
-    ports: ["127.0.0.1:8081:8080"]
     volumes: ["secrets:/secrets:ro", "read-model:/var/lib/control-plane"]
     environment:
       <<: *environment
@@ -113,6 +112,20 @@ services:
       CONTROL_PLANE_NATS_PASSWORD_FILE: /secrets/passwords/projector.password
       CONTROL_PLANE_ARCHIVER_PASSWORD_FILE: /secrets/passwords/archiver.password
       CONTROL_PLANE_PRINCIPALS_FILE: /secrets/principals.json
+
+  # The console and the whole API at http://127.0.0.1:8081.
+  ingress:
+    <<: *base
+    image: nginx:1.28-alpine
+    user: "65532:65532"
+    entrypoint: [sh, /ingress/ingress.sh, /ingress/routes.conf]
+    ports: ["127.0.0.1:8081:8080"]
+    # nginx resolves both names when it starts.
+    depends_on:
+      intake: { condition: service_started, restart: true }
+      projector: { condition: service_started, restart: true }
+    tmpfs: [/tmp]
+    volumes: ["./ingress.sh:/ingress/ingress.sh:ro", "../../ingress/nginx.conf:/ingress/routes.conf:ro"]
 
   # `docker compose --profile notices up` starts it too, with `destinations.json` and its secrets in the folder
   # `notices` beside this file.

@@ -14,8 +14,21 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
+{{/* Helm reads numbers in a values file as floats, and would print 1000000 as 1e+06. */}}
+{{- define "scalar" -}}
+{{- if kindIs "float64" . }}{{ toJson . }}{{ else if not (kindIs "invalid" .) }}{{ . }}{{ end -}}
+{{- end }}
+
 {{- define "image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{ .Values.image.repository }}:{{ include "scalar" (.Values.image.tag | default .Chart.AppVersion) }}
+{{- end }}
+
+{{/*
+The domain of the broker's pods. It includes the namespace, so that it resolves in other namespaces too, and
+because TLS clients reject a wildcard certificate for a single-label domain.
+*/}}
+{{- define "broker-domain" -}}
+{{ .Values.broker.domain | default (printf "%s-broker.%s.svc" (include "name" .) .Release.Namespace) }}
 {{- end }}
 
 {{- define "broker-url" -}}
@@ -23,12 +36,17 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $scheme := ternary "tls" "nats" (not (empty .Values.broker.tlsSecret)) -}}
 {{- $urls := list -}}
 {{- range $number := until (int .Values.broker.servers) -}}
-{{- $urls = append $urls (printf "%s://%s-broker-%d.%s-broker:4222" $scheme (include "name" $) $number (include "name" $)) -}}
+{{- $urls = append $urls (printf "%s://%s-broker-%d.%s:4222" $scheme (include "name" $) $number (include "broker-domain" $)) -}}
 {{- end -}}
 {{ join "," $urls }}
 {{- else -}}
 {{ required "broker.url names the broker where this chart runs none" .Values.broker.url }}
 {{- end }}
+{{- end }}
+
+{{/* Not empty if the cluster supports `preStop.sleep`. */}}
+{{- define "has-sleep-hook" -}}
+{{- if semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}true{{ end -}}
 {{- end }}
 
 {{- define "pod-security" -}}

@@ -6,6 +6,7 @@ metadata:
   name: {{ $name }}
   labels: {{ include "chart-labels" . | nindent 4 }}
 data:
+  reload.sh: {{ .Files.Get "files/reload.sh" | quote }}
   # Users, accounts and certificates are in the file that `controlplane broker-config` wrote.
   server.conf: |
     include "nats-server.conf"
@@ -15,9 +16,11 @@ data:
     cluster {
       name: {{ $name }}
       listen: "0.0.0.0:6222"
+      # Clients know all servers by name. Advertised pod addresses would not match the certificate.
+      no_advertise: true
       routes: [
         {{- range $number := until (int .Values.broker.servers) }}
-        "nats-route://{{ $name }}-{{ $number }}.{{ $name }}:6222"
+        "nats-route://{{ $name }}-{{ $number }}.{{ include "broker-domain" $ }}:6222"
         {{- end }}
       ]
       {{- if .Values.broker.tlsSecret }}
@@ -53,6 +56,8 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
+      # The reloader signals the server.
+      shareProcessNamespace: true
       securityContext: {{ include "pod-security" . | nindent 8 }}
       affinity:
         podAntiAffinity:
@@ -65,7 +70,7 @@ spec:
       containers:
         - name: nats-server
           image: {{ .Values.broker.image }}
-          args: [--config, /run/broker/server.conf]
+          args: [--config, /run/broker/server.conf, --pid, /run/nats/pid]
           ports:
             - { name: client, containerPort: 4222 }
             - { name: cluster, containerPort: 6222 }
@@ -96,7 +101,30 @@ spec:
             {{- if .Values.broker.tlsSecret }}
             - { name: tls, mountPath: /run/tls, readOnly: true }
             {{- end }}
+            - { name: pid, mountPath: /run/nats }
+        - name: reloader
+          image: {{ .Values.broker.image }}
+          command: [sh, /run/broker/reload.sh, /run/nats/pid]
+          args:
+            - /run/broker/nats-server.conf
+            {{- if .Values.broker.tlsSecret }}
+            - /run/tls/tls.crt
+            - /run/tls/tls.key
+            - /run/tls/ca.crt
+            {{- end }}
+          resources:
+            requests: { cpu: 5m, memory: 8Mi }
+            limits: { memory: 32Mi }
+          securityContext: {{ include "container-security" . | nindent 12 }}
+          volumeMounts:
+            - { name: config, mountPath: /run/broker, readOnly: true }
+            - { name: pid, mountPath: /run/nats, readOnly: true }
+            {{- if .Values.broker.tlsSecret }}
+            - { name: tls, mountPath: /run/tls, readOnly: true }
+            {{- end }}
       volumes:
+        - name: pid
+          emptyDir: {}
         - name: config
           projected:
             defaultMode: 0440
@@ -119,7 +147,7 @@ spec:
         storageClassName: {{ . }}
         {{- end }}
         resources:
-          requests: { storage: {{ .Values.broker.storage.size }} }
+          requests: { storage: {{ include "scalar" .Values.broker.storage.size | quote }} }
 ---
 apiVersion: v1
 kind: Service

@@ -49,9 +49,16 @@ spec:
             {{- else }}
             - { name: CONTROL_PLANE_PLAINTEXT, value: allow }
             {{- end }}
+            {{- range $name, $value := .Values.settings }}
+            {{- if hasSuffix "_PROXY" (upper $name) }}
+            - { name: {{ $name }}, value: {{ $value | quote }} }
+            {{- end }}
+            {{- end }}
+          {{- if or .Values.preStop (include "has-sleep-hook" .) }}
           # This server closes as soon as it is told to stop. Until then nobody may be sent to it any more.
           lifecycle:
             preStop: {{ .Values.preStop | default (dict "sleep" (dict "seconds" 5)) | toYaml | nindent 14 }}
+          {{- end }}
           startupProbe: {{ merge (deepCopy $probe) .Values.probes.startup | toYaml | nindent 12 }}
           readinessProbe: {{ merge (deepCopy $probe) .Values.probes.readiness | toYaml | nindent 12 }}
           livenessProbe: {{ merge (deepCopy $probe) .Values.probes.liveness | toYaml | nindent 12 }}

@@ -86,9 +86,10 @@ spec:
       app.kubernetes.io/component: broker
   policyTypes: [Ingress, Egress]
   ingress:
-    # Services, and workers of this namespace. Who may do what is decided by the broker's users.
+    # Services, and workers. Who may do what is decided by the broker's users.
     - from:
         - podSelector: {}
+        {{- with .Values.networkPolicy.workers }}{{ toYaml . | nindent 8 }}{{ end }}
       ports:
         - { port: client }
     - from:

@@ -8,6 +8,9 @@
 {{- if not (or .Values.access.principalsSecret .Values.access.identityProviders) }}
 {{- fail "nobody could ask for anything: set access.principalsSecret, access.identityProviders, or both" }}
 {{- end }}
+{{- if and (hasKey (.Values.preStop | default dict) "sleep") (not (include "has-sleep-hook" .)) }}
+{{- fail (printf "preStop.sleep needs Kubernetes 1.30, and the cluster runs %s: remove it" .Capabilities.KubeVersion.Version) }}
+{{- end }}
 {{- $services := list "intake" "planner" "verifier" "executor" "projector" }}
 {{- if .Values.notices.secret }}
 {{- $services = append $services "notifier" }}
@@ -98,7 +101,7 @@ spec:
             {{- end }}
             {{- end }}
             {{- range $name, $value := $.Values.settings }}
-            - { name: {{ $name }}, value: {{ $value | quote }} }
+            - { name: {{ $name }}, value: {{ include "scalar" $value | quote }} }
             {{- end }}
           {{- with $.Values.preStop }}
           lifecycle:
@@ -181,7 +184,7 @@ spec:
         storageClassName: {{ . }}
         {{- end }}
         resources:
-          requests: { storage: {{ $.Values.storage.size }} }
+          requests: { storage: {{ include "scalar" $.Values.storage.size | quote }} }
   {{- end }}
 {{- if $isAsked }}
 ---

@@ -1,0 +1,17 @@
+#!/bin/sh
+# Runs nginx with the production routes, without TLS. The console needs one address for its pages, queries
+# and commands.
+#
+# Usage: ingress.sh ROUTES_FILE
+set -eu
+{
+  echo 'pid /tmp/nginx.pid; events {} http { access_log off;'
+  for kind in client_body proxy fastcgi uwsgi scgi; do
+    echo "${kind}_temp_path /tmp/$kind;"
+  done
+  # The port is published on loopback only, so the projector's health and metrics stay available.
+  sed -e 's/listen 443 .*/listen 8080;/' -e '/ssl_certificate/d' \
+    -e 's|return 404;|proxy_pass http://projector;|' "$1"
+  echo '}'
+} > /tmp/nginx.conf
+exec nginx -e stderr -c /tmp/nginx.conf -g 'daemon off;'
