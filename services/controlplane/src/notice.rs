@@ -79,14 +79,16 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 DestinationState::Ready => format!("{}  {name} took it", screen.good("sent")),
                 DestinationState::Failing | DestinationState::Unknown => {
                     let why = error.as_deref().unwrap_or_default();
-                    format!("{}  {name}: {}", screen.alert("not sent"), plain(why))
+                    format!("{}  {name}: {}", screen.alert("failed"), plain(why))
                 }
             });
             match state {
                 DestinationState::Ready => Ok(()),
-                DestinationState::Failing | DestinationState::Unknown => Err(
-                    Failure::Unsuccessful("the message did not arrive".to_owned()),
-                ),
+                DestinationState::Failing | DestinationState::Unknown => {
+                    Err(Failure::Unsuccessful(
+                        "the test notice was not delivered to every recipient".to_owned(),
+                    ))
+                }
             }
         }
     }

@@ -1,6 +1,8 @@
 //! Messages that are due. A message that is not taken comes due again, later each time, and waits for
 //! nothing else.
 
+use std::time::Duration;
+
 use contracts::{
     event::Event,
     notice::{Destination, DestinationState},
@@ -18,7 +20,7 @@ use crate::{
     notice::{self, Notice},
     outbox::{Outbox, arm, at, history, stands},
     report,
-    send::send,
+    send::{SendError, send},
 };
 
 /// The time after which a message is given up that no destination has taken.
@@ -58,7 +60,7 @@ impl Outbox {
             ..notice
         };
         let before = notices.and_then(|notices| notices.destinations.get(name));
-        let Err(error) = send(known, &notice, now).await else {
+        let Err(error) = send(known, &notice, letter.pending, now).await else {
             failpoint::reach("notifier.sent");
             place.took();
             self.count(host, name, Fate::Sent);
@@ -67,7 +69,19 @@ impl Outbox {
             }
             return Ok(());
         };
-        let is_failing = place.failed();
+        let (is_failing, retry) = if let SendError::Recipients { pending, .. } = error {
+            // The server works, so other messages are not delayed.
+            place.took();
+            let retry = Letter {
+                pending,
+                ..letter.clone()
+            };
+            (true, pending.is_some().then_some(retry))
+        } else {
+            (place.failed(), Some(letter.clone()))
+        };
+        let delay = error.retry_after().unwrap_or_default();
+        place.pause(delay);
         drop(place);
         self.count(host, name, Fate::Failed);
         let reason = error.for_log();
@@ -75,7 +89,10 @@ impl Outbox {
         if is_failing && before.is_none_or(|before| before.state != DestinationState::Failing) {
             tell(host, event, stands(name, Some(known), Some(&error), now)).await;
         }
-        self.again(host, event, letter, &notice.title).await
+        match retry {
+            Some(letter) => self.again(host, event, &letter, &notice.title, delay).await,
+            None => Ok(()),
+        }
     }
 
     /// Keeps a message for a destination that the file does not have. The operator may add it.
@@ -101,7 +118,7 @@ impl Outbox {
         }
         self.count(host, name, Fate::Failed);
         let title = letter.happening.as_str();
-        self.again(host, event, letter, title).await
+        self.again(host, event, letter, title, Duration::ZERO).await
     }
 
     /// Has a message come due again, unless it was tried for long enough.
@@ -111,6 +128,7 @@ impl Outbox {
         event: &Recorded,
         letter: &Letter,
         title: &str,
+        delay_min: Duration,
     ) -> Result<(), Trouble> {
         let name = &letter.destination;
         let now = host.now();
@@ -126,7 +144,13 @@ impl Outbox {
             tries: letter.tries + 1,
             ..letter.clone()
         };
-        arm(host, &event.subject.aggregate, &again, rest(again.tries)).await
+        arm(
+            host,
+            &event.subject.aggregate,
+            &again,
+            rest(again.tries).max(delay_min),
+        )
+        .await
     }
 }
 

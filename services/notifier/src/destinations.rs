@@ -3,24 +3,27 @@
 //! The file is read again after a change. Secrets are in files of their own, which are read for each
 //! message, so a new secret counts at once.
 
+pub mod mail;
+
 use std::{
     collections::BTreeMap,
     fs, io,
-    net::IpAddr,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use contracts::{ids::DestinationName, notice::DestinationKind};
 use edge::watched::Watched;
-use lettre::message::Mailbox;
-use reqwest::Url;
+use outbound::{
+    Options, Tls,
+    secret::{self, SecretFile, Setting},
+};
+use reqwest::{Client, Url};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use outbound::address::{self, Private};
-
-use crate::send::{SendError, webhook};
+use self::mail::Mail;
+use crate::send::webhook;
 
 /// The file, as it is written.
 #[derive(Debug, Deserialize, JsonSchema)]
@@ -46,6 +49,8 @@ enum Written {
         /// A file with the secret, `whsec_` and base64. With two lines, both sign, so that a receiver can
         /// change from one to the other.
         secret_file: PathBuf,
+        #[serde(default)]
+        tls: Tls,
         /// Whether it may be in a private network, and without encryption.
         #[serde(default)]
         private: bool,
@@ -54,70 +59,37 @@ enum Written {
     Slack {
         /// A file with its address, which is a secret.
         url_file: PathBuf,
+        #[serde(default)]
+        tls: Tls,
         /// Whether it may be in a private network, and without encryption.
         #[serde(default)]
         private: bool,
     },
-    Mail {
-        /// `smtps://<host>` is encrypted from the start, `smtp://<host>` before the mail; both may name a
-        /// port.
-        server: String,
-        #[serde(default)]
-        user: Option<String>,
-        /// A file with the password of that user.
-        #[serde(default)]
-        password_file: Option<PathBuf>,
-        from: String,
-        #[schemars(length(min = 1, max = 50))]
-        to: Vec<String>,
-        /// Whether the server may be in a private network, and without encryption.
-        #[serde(default)]
-        private: bool,
-    },
+    Mail(mail::Settings),
 }
 
 /// A destination that is ready to be used.
-pub struct Known {
-    pub target: Target,
-    /// Absent if no HTTP is spoken there.
-    client: Option<reqwest::Client>,
-}
-
-pub enum Target {
+pub enum Known {
     Webhook(Webhook),
-    Slack(Slack),
-    Mail(Mail),
+    Slack(Endpoint),
+    Mail(Box<Mail>),
 }
 
 pub struct Webhook {
-    pub url: Url,
+    pub endpoint: Endpoint,
     pub secret_file: PathBuf,
-    pub private: bool,
 }
 
-pub struct Slack {
-    pub url_file: PathBuf,
-    pub private: bool,
+/// A URL and its client. Both are reloaded when the URL's file or a certificate changes.
+pub struct Endpoint {
+    url: Setting,
+    options: Options,
+    current: Watched<(Url, Client)>,
 }
 
-pub struct Mail {
-    pub host: String,
-    pub port: u16,
-    pub encryption: Encryption,
-    pub credentials: Option<(String, PathBuf)>,
-    pub from: Mailbox,
-    pub to: Vec<Mailbox>,
-    pub private: bool,
-}
-
-/// When a connection for mail is encrypted.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Encryption {
-    FromTheStart,
-    BeforeTheMail,
-    /// Only in a private network.
-    IfOffered,
-}
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct InvalidEndpoint(String);
 
 type All = BTreeMap<DestinationName, Arc<Known>>;
 
@@ -169,23 +141,46 @@ impl Destinations {
 
 impl Known {
     pub fn kind(&self) -> DestinationKind {
-        match self.target {
-            Target::Webhook(_) => DestinationKind::Webhook,
-            Target::Slack(_) => DestinationKind::Slack,
-            Target::Mail(_) => DestinationKind::Mail,
+        match self {
+            Self::Webhook(_) => DestinationKind::Webhook,
+            Self::Slack(_) => DestinationKind::Slack,
+            Self::Mail(_) => DestinationKind::Mail,
         }
-    }
-
-    pub(crate) fn client(&self) -> Result<&reqwest::Client, SendError> {
-        let client = self.client.as_ref();
-        client.ok_or_else(|| SendError::Settings("it has no HTTP client".into()))
     }
 }
 
-/// Reads a secret from its file.
-pub fn read_secret(file: &Path) -> Result<String, SendError> {
-    let text = fs::read_to_string(file).map_err(|error| SendError::Settings(error.into()))?;
-    Ok(text.trim_end().to_owned())
+impl Endpoint {
+    fn new(mut url: Setting, mut tls: Tls, private: bool, folder: &Path) -> Result<Self, String> {
+        url.resolve_path(folder);
+        tls.resolve_paths(folder);
+        let mut paths = tls.paths();
+        if let Setting::File(secret) = &url {
+            paths.push(secret.file.clone());
+        }
+        let options = Options {
+            private,
+            tls,
+            ..Options::default()
+        };
+        let current = Watched::load("a destination stays", paths, || Self::load(&url, &options))?;
+        Ok(Self {
+            url,
+            options,
+            current,
+        })
+    }
+
+    pub fn current(&self) -> Arc<(Url, Client)> {
+        self.current
+            .current(|_| Self::load(&self.url, &self.options).map_err(InvalidEndpoint))
+    }
+
+    fn load(url: &Setting, options: &Options) -> Result<(Url, Client), String> {
+        let text = url.resolved().map_err(|error| error.to_string())?;
+        let url = checked(text.trim(), options.private)?;
+        let client = options.client(&url).map_err(|error| error.to_string())?;
+        Ok((url, client))
+    }
 }
 
 fn read(path: &Path) -> Result<All, InvalidFile> {
@@ -217,75 +212,34 @@ fn read(path: &Path) -> Result<All, InvalidFile> {
 
 /// Checks a destination, and that its secrets can be read.
 fn known(written: Written, folder: &Path) -> Result<Known, String> {
-    let secret = |file: &Path| {
-        let file = folder.join(file);
-        let read = fs::read_to_string(&file);
-        let text = read.map_err(|error| format!("cannot read `{}`: {error}", file.display()))?;
-        Ok::<_, String>((file, text))
-    };
     match written {
         Written::Webhook {
             url,
             secret_file,
+            tls,
             private,
         } => {
-            let url = checked(&url, private)?;
-            let (secret_file, text) = secret(&secret_file)?;
+            let endpoint = Endpoint::new(Setting::Text(url), tls, private, folder)?;
+            let secret_file = folder.join(secret_file);
+            let text = secret::read(&secret_file).map_err(|error| error.to_string())?;
             webhook::keys(&text).map_err(|error| error.to_string())?;
-            Ok(Known {
-                client: Some(client(&url, private)?),
-                target: Target::Webhook(Webhook {
-                    url,
-                    secret_file,
-                    private,
-                }),
-            })
+            Ok(Known::Webhook(Webhook {
+                endpoint,
+                secret_file,
+            }))
         }
-        Written::Slack { url_file, private } => {
-            let (url_file, text) = secret(&url_file)?;
-            let url = checked(text.trim(), private)?;
-            Ok(Known {
-                client: Some(client(&url, private)?),
-                target: Target::Slack(Slack { url_file, private }),
-            })
-        }
-        Written::Mail {
-            server,
-            user,
-            password_file,
-            from,
-            to,
+        Written::Slack {
+            url_file,
+            tls,
             private,
         } => {
-            let mailbox = |text: &str| {
-                let parsed = text.parse::<Mailbox>();
-                parsed.map_err(|error| format!("`{text}` is no address for mail: {error}"))
-            };
-            let (host, port, encryption) = mail_server(&server, private)?;
-            let credentials = match (user, password_file) {
-                (Some(user), Some(file)) => Some((user, secret(&file)?.0)),
-                (None, None) => None,
-                (_, _) => return Err("give `user` and `passwordFile`, or neither".to_owned()),
-            };
-            if to.is_empty() {
-                return Err("`to` names nobody".to_owned());
-            }
-            Ok(Known {
-                client: None,
-                target: Target::Mail(Mail {
-                    host,
-                    port,
-                    encryption,
-                    credentials,
-                    from: mailbox(&from)?,
-                    to: to
-                        .iter()
-                        .map(|text| mailbox(text))
-                        .collect::<Result<_, _>>()?,
-                    private,
-                }),
-            })
+            let url = Setting::File(SecretFile {
+                file: url_file,
+                prefix: String::new(),
+            });
+            Endpoint::new(url, tls, private, folder).map(Known::Slack)
         }
+        Written::Mail(settings) => Ok(Known::Mail(Box::new(Mail::new(settings, folder)?))),
     }
 }
 
@@ -304,52 +258,5 @@ fn checked(text: &str, private: bool) -> Result<Url, String> {
             return Err("use an `https:` address; `http:` needs `\"private\": true`".to_owned());
         }
     }
-    check_literal(url.host_str().unwrap_or_default(), private)?;
     Ok(url)
-}
-
-fn mail_server(text: &str, private: bool) -> Result<(String, u16, Encryption), String> {
-    let expected =
-        || format!("`{text}` is no server for mail: use `smtps://<host>` or `smtp://<host>`");
-    let url = Url::parse(text).map_err(|_| expected())?;
-    let (port, encryption) = match url.scheme() {
-        "smtps" => (465, Encryption::FromTheStart),
-        "smtp" if private => (587, Encryption::IfOffered),
-        "smtp" => (587, Encryption::BeforeTheMail),
-        _ => return Err(expected()),
-    };
-    let host = url.host_str().filter(|host| !host.is_empty());
-    let host = host.ok_or_else(expected)?;
-    check_literal(host, private)?;
-    Ok((host.to_owned(), url.port().unwrap_or(port), encryption))
-}
-
-/// Refuses an address of a private network at the start, where the host is an address. Names are looked up
-/// for each message.
-fn check_literal(host: &str, private: bool) -> Result<(), String> {
-    let address = host.trim_start_matches('[').trim_end_matches(']');
-    match address.parse::<IpAddr>() {
-        Ok(address) if !private && !address::is_public(address) => Err(Private.to_string()),
-        Ok(_) | Err(_) => Ok(()),
-    }
-}
-
-fn client(url: &Url, private: bool) -> Result<reqwest::Client, String> {
-    let options = outbound::Options {
-        private,
-        ..outbound::Options::default()
-    };
-    options.client(url).map_err(|error| error.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_schema_of_the_file_is_as_committed() {
-        let schema = schemars::schema_for!(Document).to_value();
-        expect_test::expect_file!["../../../schemas/configuration/notices.json"]
-            .assert_eq(&format!("{schema:#}\n"));
-    }
 }

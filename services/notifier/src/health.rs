@@ -32,6 +32,8 @@ struct State {
     sending: u32,
     failures: u32,
     rests_until: Option<Instant>,
+    /// The end of the delay that the destination requested. A concurrent success does not shorten it.
+    paused_until: Option<Instant>,
 }
 
 /// A place for one message, until it is dropped.
@@ -47,6 +49,7 @@ impl Health {
         let state = states.entry(name.clone()).or_default();
         let rest = state
             .rests_until
+            .max(state.paused_until)
             .map(|until| until.duration_since(Instant::now()));
         if let Some(rest) = rest.filter(|rest| !rest.is_zero()) {
             return Err(rest);
@@ -89,6 +92,12 @@ impl Place<'_> {
         })
     }
 
+    /// Postpones all messages for the destination.
+    pub fn pause(&self, delay: Duration) {
+        let until = Some(Instant::now() + delay);
+        self.change(|state| state.paused_until = state.paused_until.max(until));
+    }
+
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut states = self.health.states();
         change(states.entry(self.name.clone()).or_default())
@@ -105,4 +114,19 @@ impl Drop for Place<'_> {
 pub fn rest(failures: u32) -> Duration {
     let doubled = 1_u32 << failures.saturating_sub(1).min(16);
     REST_MIN.saturating_mul(doubled).min(REST_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_requested_pause_outlasts_a_concurrent_success() {
+        let (health, name) = (Health::default(), "chat".parse().unwrap());
+        let (limited, accepted) = (health.enter(&name).unwrap(), health.enter(&name).unwrap());
+        limited.pause(Duration::from_hours(1));
+        accepted.took();
+        assert!(health.enter(&name).is_err_and(|wait| wait > REST_MAX));
+        assert!(health.enter(&"other".parse().unwrap()).is_ok());
+    }
 }

@@ -2,6 +2,8 @@
 
 use contracts::{ids::DestinationName, notice::Happening};
 
+use crate::send::mail::Pending;
+
 /// One message, and how often it was tried before.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Letter {
@@ -10,6 +12,8 @@ pub struct Letter {
     /// The version of the event that it tells of.
     pub version: u64,
     pub tries: u32,
+    /// The remaining recipients of a mail that the others have received.
+    pub pending: Option<Pending>,
 }
 
 impl Letter {
@@ -19,8 +23,13 @@ impl Letter {
             destination,
             version,
             tries,
+            pending,
         } = self;
-        format!("{}:{destination}:{version}:{tries}", happening.as_str())
+        let pending = pending.map(|it| format!(":{it}")).unwrap_or_default();
+        format!(
+            "{}:{destination}:{version}:{tries}{pending}",
+            happening.as_str()
+        )
     }
 
     /// Reads what [`Self::key`] wrote. `None` for the timers of other things.
@@ -31,6 +40,7 @@ impl Letter {
             destination: parts.next()?.parse().ok()?,
             version: parts.next()?.parse().ok()?,
             tries: parts.next()?.parse().ok()?,
+            pending: parts.next().map(str::parse).transpose().ok()?,
         };
         parts.next().is_none().then_some(letter)
     }

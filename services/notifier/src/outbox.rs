@@ -175,7 +175,11 @@ impl Outbox {
         let failed = match known {
             Some(known) => {
                 let notice = Notice::test(workspace, event.id(), now, self.console.as_ref());
-                let sent = send(known, &notice, now).await;
+                let sent = send(known, &notice, None, now).await;
+                if let Err(error) = &sent {
+                    let reason = error.for_log();
+                    tracing::warn!(destination = %test.destination, reason, "a test notice failed");
+                }
                 self.count(host, &test.destination, fate(&sent));
                 sent.err()
             }
@@ -244,6 +248,7 @@ async fn arm_first(
         destination: destination.clone(),
         version: event.version(),
         tries: 0,
+        pending: None,
     };
     arm(host, &event.subject.aggregate, &letter, wait).await
 }

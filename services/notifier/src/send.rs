@@ -8,18 +8,22 @@ pub mod mail;
 pub mod slack;
 pub mod webhook;
 
-use std::{error::Error, io, time::Duration};
+use std::{error::Error, time::Duration};
 
 use contracts::time::Timestamp;
-use journal::chain;
-use reqwest::{StatusCode, Url, header::HeaderMap};
+use outbound::{address::Private, oauth::TokenError};
+use reqwest::{StatusCode, header::HeaderMap};
 
-use outbound::address::{self, Private};
-
+use self::mail::Pending;
 use crate::{
-    destinations::{Known, Target},
+    destinations::{Endpoint, Known},
     notice::Notice,
 };
+
+type Source = Box<dyn Error + Send + Sync>;
+
+/// The longest `Retry-After` that is honoured. A faulty header must not silence a destination for a day.
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 
 /// The time that a destination has for one message. It is shorter than the time after which the broker
 /// gives the message to another process.
@@ -31,82 +35,105 @@ pub const WITHIN: Duration = Duration::from_secs(10);
 pub enum SendError {
     #[error("it did not answer within {} seconds", WITHIN.as_secs())]
     TimedOut,
-    #[error("it answers {0}")]
-    Refused(StatusCode),
+    #[error("it answers {status}")]
+    Refused {
+        status: StatusCode,
+        retry_after: Option<Duration>,
+    },
     #[error("it answers {0}, and redirects are not followed: set its new address")]
     Redirected(StatusCode),
-    #[error("it refuses the mail")]
-    Mail(#[source] Box<dyn Error + Send + Sync>),
-    #[error("it cannot be reached")]
-    Unreachable(#[source] Box<dyn Error + Send + Sync>),
+    #[error("the mail server rejected the message: the notifier's log has its response")]
+    Mail(#[source] Source),
+    /// The other recipients have received the message.
+    #[error(
+        "the mail server did not accept {failed} of {total} recipients: the notifier's log lists them"
+    )]
+    Recipients {
+        failed: usize,
+        total: usize,
+        /// The recipients with a transient error.
+        pending: Option<Pending>,
+        source: Source,
+    },
+    #[error("the mail server rejected the credentials")]
+    Credentials(#[source] Source),
+    #[error("the mail server does not offer {0} authentication")]
+    Mechanism(String),
+    #[error("no OAuth token is available: the notifier's log has the reason")]
+    Token(#[source] TokenError),
+    #[error("it cannot be reached: {}", outbound::root_cause(.0.as_ref()))]
+    Unreachable(#[source] Source),
     #[error(transparent)]
     Private(#[from] Private),
     #[error("the operator's settings for it are faulty")]
-    Settings(#[source] Box<dyn Error + Send + Sync>),
-}
-
-impl From<reqwest::Error> for SendError {
-    fn from(error: reqwest::Error) -> Self {
-        // The address of an incoming webhook is a secret.
-        Self::Unreachable(error.without_url().into())
-    }
+    Settings(#[source] Source),
 }
 
 impl SendError {
-    /// The reason with its sources, for the log.
+    fn unreachable(error: impl Error + Send + Sync + 'static) -> Self {
+        if Private::caused(&error) {
+            Private.into()
+        } else {
+            Self::Unreachable(error.into())
+        }
+    }
+
+    /// The reason with its sources, for the log. It omits the URL, which is a secret for Slack.
     pub fn for_log(&self) -> String {
-        chain(self)
+        if let Self::Unreachable(source) = self {
+            return format!("it cannot be reached: {}", outbound::cause(source.as_ref()));
+        }
+        outbound::cause(self)
+    }
+
+    /// The delay that the destination requested.
+    pub fn retry_after(&self) -> Option<Duration> {
+        let Self::Refused { retry_after, .. } = self else {
+            return None;
+        };
+        retry_after.map(|delay| delay.min(RETRY_AFTER_MAX))
     }
 }
 
-/// Sends a message, and returns once the destination has taken it.
-pub async fn send(known: &Known, notice: &Notice, now: Timestamp) -> Result<(), SendError> {
+/// Sends a message, and returns once the destination has accepted it. `pending` limits a mail to some of
+/// its recipients.
+pub async fn send(
+    known: &Known,
+    notice: &Notice,
+    pending: Option<Pending>,
+    now: Timestamp,
+) -> Result<(), SendError> {
     let sending = async {
-        match &known.target {
-            Target::Webhook(target) => webhook::send(known, target, notice, now).await,
-            Target::Slack(target) => slack::send(known, target, notice).await,
-            Target::Mail(target) => mail::send(target, notice).await,
+        match known {
+            Known::Webhook(target) => webhook::send(target, notice, now).await,
+            Known::Slack(endpoint) => slack::send(endpoint, notice).await,
+            Known::Mail(target) => Box::pin(mail::send(target, notice, pending)).await,
         }
     };
     let sent = tokio::time::timeout(WITHIN, sending).await;
     sent.unwrap_or(Err(SendError::TimedOut))
 }
 
-/// Posts JSON. Nothing of the answer is read but its status.
-async fn post(
-    known: &Known,
-    url: Url,
-    headers: HeaderMap,
-    body: String,
-    private: bool,
-) -> Result<(), SendError> {
-    let host = url.host_str().unwrap_or_default();
-    let port = url.port_or_known_default().unwrap_or(443);
-    reachable(host, port, private).await?;
-    let request = known.client()?.post(url).headers(headers).body(body);
-    let status = request.send().await?.status();
+/// Posts JSON. The response body is not read.
+async fn post(endpoint: &Endpoint, headers: HeaderMap, body: String) -> Result<(), SendError> {
+    let (url, client) = &*endpoint.current();
+    let response = client
+        .post(url.clone())
+        .headers(headers)
+        .body(body)
+        .send()
+        .await;
+    let response = response.map_err(|error| SendError::unreachable(error.without_url()))?;
+    let status = response.status();
     if status.is_success() {
         Ok(())
     } else if status.is_redirection() {
         Err(SendError::Redirected(status))
     } else {
-        Err(SendError::Refused(status))
+        let retry_after = outbound::retry_after(response.headers());
+        Err(SendError::Refused {
+            status,
+            retry_after,
+        })
     }
-}
-
-/// Returns the address of a host, if it may be connected to.
-async fn reachable(
-    host: &str,
-    port: u16,
-    private: bool,
-) -> Result<std::net::SocketAddr, SendError> {
-    let found = address::lookup(host, port, private).await;
-    let found = found.map_err(|error| {
-        if error.kind() == io::ErrorKind::PermissionDenied {
-            return SendError::Private(Private);
-        }
-        SendError::Unreachable(error.into())
-    })?;
-    let first = found.into_iter().next();
-    first.ok_or_else(|| SendError::Unreachable("its name stands for no address".into()))
 }

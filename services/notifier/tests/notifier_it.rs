@@ -11,6 +11,8 @@
 mod failing;
 #[path = "notifier_it/file.rs"]
 mod file;
+#[path = "notifier_it/mailing.rs"]
+mod mailing;
 #[path = "notifier_it/receivers.rs"]
 mod receivers;
 #[path = "notifier_it/refund.rs"]

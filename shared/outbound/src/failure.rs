@@ -4,8 +4,14 @@ use std::{error::Error, iter::successors, time::Duration};
 
 use reqwest::header::{DATE, HeaderMap, RETRY_AFTER};
 
-/// Explanations for TLS errors that rustls reports only by their protocol names.
-const EXPLANATIONS: [(&str, &str); 7] = [
+use crate::proxy::ProxyError;
+
+/// Explanations for errors that the TLS and proxy libraries report only by name.
+const EXPLANATIONS: [(&str, &str); 8] = [
+    (
+        "tunnel error: unsuccessful",
+        "the proxy rejected the credentials or the destination, or cannot reach the server",
+    ),
     (
         "UnknownIssuer",
         "the server's certificate is not signed by a trusted authority: configure its CA file",
@@ -58,6 +64,22 @@ pub fn cause(error: &(dyn Error + 'static)) -> String {
         }
         text.push_str(&part);
     }
+    explained(text)
+}
+
+/// Describes only the innermost error, without host names or addresses. Use it for readers who must not
+/// learn where a request went.
+pub fn root_cause(error: &(dyn Error + 'static)) -> String {
+    let chain: Vec<_> = successors(Some(error), |&error| error.source()).collect();
+    let root = chain.last().map(ToString::to_string).unwrap_or_default();
+    // Errors about a certificate's names quote them.
+    let root = root.split(" \"").next().unwrap_or_default();
+    let is_proxied = chain.iter().any(|error| error.is::<ProxyError>());
+    let prefix = if is_proxied { "with a proxy: " } else { "" };
+    explained(format!("{prefix}{root}"))
+}
+
+fn explained(text: String) -> String {
     match EXPLANATIONS.iter().find(|(name, _)| text.contains(name)) {
         Some((_, explanation)) if !text.contains(explanation) => format!("{text} ({explanation})"),
         Some(_) | None => text,

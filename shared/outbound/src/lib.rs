@@ -21,7 +21,7 @@ mod tls;
 
 pub use self::{
     client::{Options, SetupError},
-    failure::{cause, retry_after},
+    failure::{cause, retry_after, root_cause},
     mask::Secrets,
     tls::Tls,
 };

@@ -108,19 +108,20 @@ pub(crate) struct Connector<S> {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum ProxyError {
+pub(crate) enum ProxyError {
     #[error("cannot connect through the proxy `{proxy}`")]
     Connect {
         proxy: Arc<str>,
         source: Box<dyn Error + Send + Sync>,
     },
     #[error(
-        "cannot resolve `{host}` to check that its address is public ({error}): if only the proxy \
-         `{proxy}` can resolve it, set `private` to skip the check"
+        "cannot resolve `{host}` to check that its address is public (if only the proxy `{proxy}` can \
+         resolve it, set `private` to skip the check)"
     )]
     Unresolved {
         host: Arc<str>,
         proxy: Arc<str>,
+        #[source]
         error: io::Error,
     },
 }

@@ -1,50 +1,204 @@
 //! Mail by SMTP.
 
-use std::error::Error;
+use std::{error::Error, fmt, str::FromStr};
 
+use contracts::canonical::Digest;
 use lettre::{
-    AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,
-    message::header::{ContentType, HeaderName, HeaderValue},
+    Message,
+    message::header::{self, ContentType, HeaderName, HeaderValue},
     transport::smtp::{
-        authentication::Credentials,
-        client::{Tls, TlsParameters},
+        self,
+        authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism},
+        client::{AsyncSmtpConnection, Certificate, CertificateStore, TlsParameters},
+        commands::{self, Data, Rcpt},
+        extension::{ClientId, Extension, MailBodyParameter, MailParameter},
     },
 };
+use outbound::{address, secret};
 
-use super::{SendError, reachable};
+use super::SendError;
 use crate::{
-    destinations::{Encryption, Mail, read_secret},
+    destinations::mail::{Authentication, Encryption, Mail},
     notice::Notice,
 };
 
-pub async fn send(target: &Mail, notice: &Notice) -> Result<(), SendError> {
-    let mail = written(target, notice).map_err(SendError::Settings)?;
-    // The address that was checked is the address that is connected to.
-    let address = reachable(&target.host, target.port, target.private).await?;
-    let encrypted = TlsParameters::new(target.host.clone());
-    let encrypted = encrypted.map_err(|error| SendError::Settings(error.into()))?;
-    let mut server =
-        AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(address.ip().to_string())
-            .port(address.port())
-            .tls(match target.encryption {
-                Encryption::FromTheStart => Tls::Wrapper(encrypted),
-                Encryption::BeforeTheMail => Tls::Required(encrypted),
-                Encryption::IfOffered => Tls::Opportunistic(encrypted),
-            });
-    if let Some((user, file)) = &target.credentials {
-        let password = read_secret(file)?;
-        server = server.credentials(Credentials::new(user.clone(), password));
+/// The recipients that a retry is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Pending {
+    /// A fingerprint of `to`. If the list has changed, the retry goes to all recipients.
+    list: u64,
+    /// One bit per position in `to`. Positions from 64 on share the bits of earlier ones.
+    positions: u64,
+}
+
+/// Sends a notice to all recipients, or to the pending ones. One that the server rejects does not affect
+/// the others.
+pub async fn send(
+    target: &Mail,
+    notice: &Notice,
+    pending: Option<Pending>,
+) -> Result<(), SendError> {
+    let message = compose(target, notice).map_err(SendError::Settings)?;
+    let mut connection = connect(target).await?;
+    let result = async {
+        authenticate(&mut connection, target).await?;
+        transmit(&mut connection, target, &message.formatted(), pending).await
+    };
+    let result = result.await;
+    // A server that is slow to close must not turn a delivery into a timeout.
+    tokio::spawn(tokio::time::timeout(super::WITHIN, async move {
+        connection.abort().await;
+    }));
+    result
+}
+
+async fn connect(target: &Mail) -> Result<AsyncSmtpConnection, SendError> {
+    // Connect to the addresses that the guard checked, not to the name.
+    let addresses = address::lookup(&target.host, target.port, target.private).await;
+    let addresses = addresses.map_err(SendError::unreachable)?;
+    let name = ClientId::Domain(target.helo_name.clone());
+    let tls = || tls(target).map_err(SendError::Settings);
+    let implicit = (target.encryption == Encryption::Implicit)
+        .then(tls)
+        .transpose()?;
+    let mut connection =
+        AsyncSmtpConnection::connect_tokio1(addresses.as_slice(), None, &name, implicit, None)
+            .await?;
+    let upgrades = match target.encryption {
+        Encryption::Implicit => false,
+        Encryption::StartTls => true,
+        Encryption::IfOffered => connection.can_starttls(),
+    };
+    if upgrades {
+        connection.starttls(tls()?, &name).await?;
     }
-    match server.build().send(mail).await {
-        Ok(_) => Ok(()),
-        Err(error) if error.is_permanent() || error.is_transient() => {
-            Err(SendError::Mail(error.into()))
+    Ok(connection)
+}
+
+fn tls(target: &Mail) -> Result<TlsParameters, Box<dyn Error + Send + Sync>> {
+    let mut builder = TlsParameters::builder(target.host.clone());
+    if let Some(pem) = target.tls.authorities_pem()? {
+        builder = builder
+            .certificate_store(CertificateStore::None)
+            .add_root_certificate(Certificate::from_pem(&pem)?);
+    }
+    Ok(builder.build_rustls()?)
+}
+
+async fn authenticate(
+    connection: &mut AsyncSmtpConnection,
+    target: &Mail,
+) -> Result<(), SendError> {
+    let Some((user, authentication)) = &target.credentials else {
+        return Ok(());
+    };
+    let read = |file| secret::read(file).map_err(|error| SendError::Settings(error.into()));
+    let (mechanisms, secret) = match authentication {
+        Authentication::Password(file) => (DEFAULT_MECHANISMS, read(file)?),
+        Authentication::TokenFile(file) => (&[Mechanism::Xoauth2][..], read(file)?),
+        Authentication::OAuth(tokens, client) => {
+            let token = tokens.access_token(client).await;
+            (&[Mechanism::Xoauth2][..], token.map_err(SendError::Token)?)
         }
-        Err(error) => Err(SendError::Unreachable(error.into())),
+    };
+    if connection
+        .server_info()
+        .get_auth_mechanism(mechanisms)
+        .is_none()
+    {
+        let names: Vec<_> = mechanisms.iter().map(ToString::to_string).collect();
+        return Err(SendError::Mechanism(names.join(" or ")));
+    }
+    let credentials = Credentials::new(user.clone(), secret.trim_end().to_owned());
+    match connection.auth(mechanisms, &credentials).await {
+        Ok(_) => Ok(()),
+        // Gmail rejects a token with a challenge, which the library reports as a client error.
+        Err(error) if error.status().is_some() || error.is_client() => {
+            if let Authentication::OAuth(tokens, _) = authentication {
+                tokens.rejected(&secret);
+            }
+            let secrets = outbound::Secrets::default();
+            secrets.register(&secret);
+            let response = if error.is_client() {
+                "check the token's scope, and that it belongs to `user`".to_owned()
+            } else {
+                secrets.mask(&error.to_string())
+            };
+            Err(SendError::Credentials(response.into()))
+        }
+        Err(error) => Err(error.into()),
     }
 }
 
-fn written(target: &Mail, notice: &Notice) -> Result<Message, Box<dyn Error + Send + Sync>> {
+async fn transmit(
+    connection: &mut AsyncSmtpConnection,
+    target: &Mail,
+    message: &[u8],
+    pending: Option<Pending>,
+) -> Result<(), SendError> {
+    let list = fingerprint(target);
+    let pending = pending.filter(|pending| pending.list == list);
+    let mut parameters = Vec::new();
+    // The message is ASCII unless an address is not.
+    if !message.is_ascii()
+        && connection
+            .server_info()
+            .supports_feature(Extension::SmtpUtfEight)
+    {
+        parameters.push(MailParameter::SmtpUtfEight);
+        parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
+    }
+    let sender = Some(target.from.email.clone());
+    connection
+        .command(commands::Mail::new(sender, parameters))
+        .await?;
+    let (mut is_accepted, mut deferred, mut errors) = (false, 0, Vec::new());
+    for (position, recipient) in target.to.iter().enumerate() {
+        let bit = 1 << (position % 64);
+        if pending.is_some_and(|pending| pending.positions & bit == 0) {
+            continue;
+        }
+        match connection
+            .command(Rcpt::new(recipient.email.clone(), Vec::new()))
+            .await
+        {
+            Ok(_) => is_accepted = true,
+            Err(error) if error.status().is_some() => {
+                if error.is_transient() {
+                    deferred |= bit;
+                }
+                errors.push(format!("{}: {error}", recipient.email));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    if is_accepted {
+        connection.command(Data).await?;
+        connection.message(message).await?;
+    } else if pending.is_none() {
+        return Err(SendError::Mail(errors.join("; ").into()));
+    }
+    if errors.is_empty() {
+        return Ok(());
+    }
+    Err(SendError::Recipients {
+        failed: errors.len(),
+        total: target.to.len(),
+        pending: (deferred != 0).then_some(Pending {
+            list,
+            positions: deferred,
+        }),
+        source: errors.join("; ").into(),
+    })
+}
+
+fn fingerprint(target: &Mail) -> u64 {
+    let addresses: Vec<&str> = target.to.iter().map(|it| it.email.as_ref()).collect();
+    let digest = Digest::of(addresses.join("\n").as_bytes());
+    u64::from_be_bytes(digest.bytes().first_chunk().copied().unwrap_or_default())
+}
+
+fn compose(target: &Mail, notice: &Notice) -> Result<Message, Box<dyn Error + Send + Sync>> {
     let mut lines = vec![notice.title.clone(), String::new()];
     let facts = notice.lines().into_iter();
     lines.extend(facts.map(|(name, text)| format!("{name}: {text}")));
@@ -59,11 +213,46 @@ fn written(target: &Mail, notice: &Notice) -> Result<Message, Box<dyn Error + Se
     for to in &target.to {
         mail = mail.to(to.clone());
     }
-    let mail = mail.header(ContentType::TEXT_PLAIN);
+    let mail = mail
+        .header(header::MIME_VERSION_1_0)
+        .header(ContentType::TEXT_PLAIN);
     let mut mail = mail.body(lines.join("\r\n"))?;
-    // Nobody's holiday reply is wanted.
-    let name = HeaderName::new_from_ascii_str("Auto-Submitted");
-    let automatic = HeaderValue::new(name, "auto-generated".to_owned());
-    mail.headers_mut().insert_raw(automatic);
+    // These suppress out-of-office replies. Exchange honours only the second.
+    for (name, value) in [
+        ("Auto-Submitted", "auto-generated"),
+        ("X-Auto-Response-Suppress", "OOF, AutoReply"),
+    ] {
+        let name = HeaderName::new_from_ascii_str(name);
+        mail.headers_mut()
+            .insert_raw(HeaderValue::new(name, value.to_owned()));
+    }
     Ok(mail)
+}
+
+impl From<smtp::Error> for SendError {
+    fn from(error: smtp::Error) -> Self {
+        if error.status().is_some() {
+            Self::Mail(error.into())
+        } else {
+            Self::unreachable(error)
+        }
+    }
+}
+
+impl fmt::Display for Pending {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:x}-{:x}", self.list, self.positions)
+    }
+}
+
+impl FromStr for Pending {
+    type Err = std::num::ParseIntError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (list, positions) = text.split_once('-').unwrap_or_default();
+        Ok(Self {
+            list: u64::from_str_radix(list, 16)?,
+            positions: u64::from_str_radix(positions, 16)?,
+        })
+    }
 }

@@ -1,37 +1,60 @@
-//! Incoming webhooks of Slack. Mattermost, Rocket.Chat and others take the same.
+//! Incoming webhooks of Slack. Mattermost, Rocket.Chat and others accept the same format.
 
-use reqwest::{
-    Url,
-    header::{CONTENT_TYPE, HeaderMap, HeaderValue},
-};
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde_json::json;
 
 use super::{SendError, post};
-use crate::{
-    destinations::{Known, Slack, read_secret},
-    notice::Notice,
-};
+use crate::{destinations::Endpoint, notice::Notice};
 
-pub async fn send(known: &Known, target: &Slack, notice: &Notice) -> Result<(), SendError> {
-    let url = read_secret(&target.url_file)?;
-    let url = Url::parse(url.trim()).map_err(|error| SendError::Settings(error.into()))?;
+pub async fn send(endpoint: &Endpoint, notice: &Notice) -> Result<(), SendError> {
     let mut headers = HeaderMap::new();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    let body = json!({ "text": text(notice) }).to_string();
-    post(known, url, headers, body, target.private).await
+    // These options stop Slack from linking and previewing URLs, which it does even in code spans.
+    let body = json!({
+        "text": text(notice), "parse": "none", "unfurl_links": false, "unfurl_media": false,
+    });
+    post(endpoint, headers, body.to_string()).await
 }
 
 fn text(notice: &Notice) -> String {
-    let mut lines = vec![format!("*{}*", escaped(&notice.title))];
+    let mut lines = vec![format!("*{}*", inert(&notice.title))];
     let facts = notice.lines().into_iter();
-    lines.extend(facts.map(|(name, text)| format!("{name}: {}", escaped(&text))));
+    lines.extend(facts.map(|(name, text)| format!("{name}: {}", inert(&text))));
     if let Some(url) = &notice.url {
         lines.push(format!("<{}|Open it in the console>", escaped(url)));
     }
     lines.join("\n")
 }
 
-/// Writes the characters out that would make a link or call people.
+/// Makes a string unable to mention, link or format. Slack's mrkdwn and Mattermost's Markdown share no
+/// escape character, but both treat code spans literally. So every word that is not plain becomes one.
+fn inert(text: &str) -> String {
+    let words = text.split_whitespace().map(|word| {
+        let rest = word.trim_start_matches(['(', '"']);
+        let core = rest.trim_end_matches(['.', ',', ':', ';', '!', '?', ')', '"']);
+        if is_plain(core) {
+            return word.to_owned();
+        }
+        let (before, after) = word.split_once(core).unwrap_or_default();
+        let quoted = core.strip_prefix('`').and_then(|it| it.strip_suffix('`'));
+        let content = quoted.filter(|it| !it.is_empty()).unwrap_or(core);
+        format!("{before}`{}`{after}", escaped(&content.replace('`', "'")))
+    });
+    words.collect::<Vec<_>>().join(" ")
+}
+
+fn is_plain(word: &str) -> bool {
+    let is_number = word
+        .chars()
+        .all(|c| c.is_ascii_digit() || ".,:".contains(c))
+        && word.matches('.').count() <= 1;
+    let is_text = word
+        .chars()
+        .all(|c| c.is_alphanumeric() || "-'’…_%$".contains(c));
+    is_number || is_text && word.trim_matches(['_', '$']) == word
+}
+
+/// Escapes Slack's control characters. Both servers interpret `<…>` even inside code spans.
 fn escaped(text: &str) -> String {
     let text = text.replace('&', "&amp;");
     text.replace('<', "&lt;").replace('>', "&gt;")
@@ -42,7 +65,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_calls_nobody() {
-        assert_eq!(escaped("<!channel> R&D"), "&lt;!channel&gt; R&amp;D");
+    fn ordinary_text_is_unchanged() {
+        for text in [
+            "`support.refunds/refund` of 24.50 EUR waits for 1 vote",
+            "An execution failed at step `look`: STEP_FAILED",
+            "2026-03-02 14:05 UTC (a human's Größe)",
+        ] {
+            assert_eq!(inert(text), text);
+        }
+    }
+
+    #[test]
+    fn mentions_links_and_markup_become_code() {
+        for (text, expected) in [
+            ("hi @channel, ~sales #x", "hi `@channel`, `~sales` `#x`"),
+            ("<!here> R&D", "`&lt;!here&gt;` `R&amp;D`"),
+            (
+                "[Pay here](https://a.example)",
+                "`[Pay` `here](https://a.example`)",
+            ),
+            (
+                "see a.example or (www.b.example).",
+                "see `a.example` or (`www.b.example`).",
+            ),
+            ("` @all ``` x`@all`y \\", "`'` `@all` `'` `x'@all'y` `\\`"),
+            ("a\n# b *c* _d_", "a `#` b `*c*` `_d_`"),
+        ] {
+            assert_eq!(inert(text), expected);
+        }
     }
 }

@@ -7,10 +7,7 @@ use ring::hmac;
 use serde_json::json;
 
 use super::{SendError, post};
-use crate::{
-    destinations::{Known, Webhook, read_secret},
-    notice::Notice,
-};
+use crate::{destinations::Webhook, notice::Notice};
 
 /// The prefix of a secret in its text form.
 const PREFIX: &str = "whsec_";
@@ -19,21 +16,17 @@ const PREFIX: &str = "whsec_";
 #[error("the secret is no `whsec_` with the base64 of 24 to 64 bytes")]
 pub struct InvalidSecret;
 
-pub async fn send(
-    known: &Known,
-    target: &Webhook,
-    notice: &Notice,
-    now: Timestamp,
-) -> Result<(), SendError> {
+pub async fn send(target: &Webhook, notice: &Notice, now: Timestamp) -> Result<(), SendError> {
     let faulty = |error: InvalidSecret| SendError::Settings(error.into());
-    let secrets = read_secret(&target.secret_file)?;
+    let secrets = outbound::secret::read(&target.secret_file);
+    let secrets = secrets.map_err(|error| SendError::Settings(error.into()))?;
     let keys = keys(&secrets).map_err(faulty)?;
     let id = notice.id.to_string();
     let seconds = now.as_millis() / 1000;
     let body = json!({ "type": notice.kind(), "timestamp": notice.at, "data": notice }).to_string();
     let headers = headers(&id, seconds, &signatures(&keys, &id, seconds, &body));
     let headers = headers.map_err(|error| SendError::Settings(error.into()))?;
-    post(known, target.url.clone(), headers, body, target.private).await
+    post(&target.endpoint, headers, body).await
 }
 
 /// Reads the secrets of a file, one a line. With two of them, receivers can change from one to the other.

@@ -68,6 +68,10 @@ fn a_faulty_file_is_refused_before_anything_starts() {
         ),
         (with("secretFile", json!("nowhere")), "cannot read"),
         (with("secret", json!("whsec_")), "unknown field `secret`"),
+        (
+            with("tls", json!({ "caFile": "secret" })),
+            "contains no certificate",
+        ),
         (with("kind", json!("pigeon")), "unknown variant `pigeon`"),
     ] {
         let file = file(directory.path(), &json!({ "desk": destination }));
@@ -80,4 +84,11 @@ fn a_faulty_file_is_refused_before_anything_starts() {
             answer.err
         );
     }
+}
+
+#[test]
+fn the_schema_of_the_file_is_as_committed() {
+    let schema = schemars::schema_for!(notifier::destinations::Document).to_value();
+    expect_test::expect_file!["../../../../schemas/configuration/notices.json"]
+        .assert_eq(&format!("{schema:#}\n"));
 }

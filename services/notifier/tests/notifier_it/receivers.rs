@@ -159,9 +159,10 @@ impl Hook {
     }
 }
 
-/// A server for mail that takes everything.
+/// A mail server. It rejects `unknown@`, defers `greylisted@` once, and accepts everything else.
 pub struct PostOffice {
     pub address: String,
+    pub commands: Arc<Mutex<Vec<String>>>,
     mails: mpsc::UnboundedReceiver<String>,
 }
 
@@ -170,12 +171,18 @@ impl PostOffice {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (sender, mails) = mpsc::unbounded_channel();
+        let commands = Arc::default();
+        let recorded = Arc::clone(&commands);
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(serve(stream, sender.clone()));
+                tokio::spawn(serve(stream, sender.clone(), Arc::clone(&recorded)));
             }
         });
-        Self { address, mails }
+        Self {
+            address,
+            commands,
+            mails,
+        }
     }
 
     /// The next mail, with its headers. Its receivers stand in the first line.
@@ -185,14 +192,24 @@ impl PostOffice {
     }
 }
 
-async fn serve(mut stream: TcpStream, mails: mpsc::UnboundedSender<String>) {
+async fn serve(
+    mut stream: TcpStream,
+    mails: mpsc::UnboundedSender<String>,
+    commands: Arc<Mutex<Vec<String>>>,
+) {
     let (reader, mut writer) = stream.split();
     let mut lines = BufReader::new(reader).lines();
     writer.write_all(b"220 post office\r\n").await.unwrap();
     let mut mail = String::new();
     while let Ok(Some(line)) = lines.next_line().await {
         let verb = line.split([' ', ':']).next().unwrap().to_uppercase();
+        let is_new = !commands.lock().unwrap().contains(&line);
+        commands.lock().unwrap().push(line.clone());
         let answer = match verb.as_str() {
+            "EHLO" => "250-post office\r\n250 AUTH XOAUTH2",
+            "AUTH" => "235 accepted",
+            "RCPT" if line.contains("<unknown@") => "550 no such user",
+            "RCPT" if line.contains("<greylisted@") && is_new => "450 try again later",
             "RCPT" => {
                 mail.push_str(&line);
                 "250 ok"
