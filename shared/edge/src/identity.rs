@@ -248,7 +248,8 @@ fn unfit(reason: Invalid, token: &Token<'_>) -> Option<(&'static str, String)> {
         | Invalid::LocalPrincipal
         | Invalid::NoWorkspace
         | Invalid::Workspace
-        | Invalid::NoType => return None,
+        | Invalid::NoType
+        | Invalid::GroupOverage => return None,
     };
     Some(found)
 }

@@ -83,12 +83,16 @@ struct Sessions {
 
 /// The routes by which browsers sign in and out.
 pub fn routes(door: Arc<Door>, encryption: Encryption) -> Router {
-    let methods = async |State(sessions): State<Arc<Sessions>>| {
+    let methods = async |State(sessions): State<Arc<Sessions>>, headers: HeaderMap| {
         let providers = at_provider::offered(sessions.door.principals());
-        if providers.is_empty() {
-            return Json(json!({ "methods": ["token"] }));
-        }
-        Json(json!({ "methods": ["token", "oidc"], "providers": providers }))
+        let body = match cookie::SIGN_IN_FAILURE.value(&headers) {
+            _ if providers.is_empty() => json!({ "methods": ["token"] }),
+            Some(failure) => {
+                json!({ "methods": ["token", "oidc"], "providers": providers, "failure": failure })
+            }
+            None => json!({ "methods": ["token", "oidc"], "providers": providers }),
+        };
+        ([(CACHE_CONTROL, "no-store")], Json(body))
     };
     let others = async || Refused::method_not_allowed("GET, POST, DELETE");
     let served = get(methods).post(sign_in).delete(sign_out).fallback(others);

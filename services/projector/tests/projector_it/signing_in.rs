@@ -329,6 +329,62 @@ async fn nobody_is_signed_in_by_an_answer_that_is_not_theirs() {
 }
 
 #[tokio::test]
+async fn the_sign_in_page_learns_the_providers_error_and_a_group_overage() {
+    let provider = Provider::start().await;
+    let world = world(&provider);
+    let projector = world.projector().await;
+    let mut browser = Browser::new();
+    let failure = async |browser: &mut Browser| {
+        let ways: Value = browser
+            .get(&projector, "/session")
+            .await
+            .json()
+            .await
+            .unwrap();
+        ways["failure"].as_str().map(str::to_owned)
+    };
+    let error = "/session/oidc/callback?error=invalid_scope&error_description=No%0D%0Asuch+scope";
+    let question = browser.sent_to(&projector, "/session/oidc").await;
+    browser
+        .sent_to(&projector, &format!("{error}&state=forged"))
+        .await;
+    assert_eq!(failure(&mut browser).await, None);
+    let back = provider.sign_in(&question);
+    let state = back.split("state=").nth(1).unwrap();
+    browser
+        .sent_to(&projector, &format!("{error}&state={state}"))
+        .await;
+    assert_eq!(
+        failure(&mut browser).await.unwrap(),
+        "invalid_scope: No such scope"
+    );
+
+    for (claims, is_overage) in [
+        (
+            json!({ "roles": null, "_claim_names": { "roles": "src1" } }),
+            true,
+        ),
+        // The rules do not map `groups`, so its overage does not matter.
+        (
+            json!({ "roles": null, "_claim_names": { "groups": "src1" } }),
+            false,
+        ),
+    ] {
+        *provider.person.lock().unwrap() = claims;
+        let question = browser.sent_to(&projector, "/session/oidc").await;
+        browser
+            .sent_to(&projector, &provider.sign_in(&question))
+            .await;
+        let reported = failure(&mut browser).await;
+        assert_eq!(
+            reported.map(|it| it.contains("group overage")),
+            is_overage.then_some(true)
+        );
+    }
+    projector.stop().await;
+}
+
+#[tokio::test]
 async fn a_sign_in_never_ends_at_another_site() {
     let provider = Provider::start().await;
     let world = world(&provider);

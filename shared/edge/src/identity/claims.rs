@@ -36,14 +36,33 @@ pub fn vouched(provider: &Provider, claims: &Value) -> Result<Principal, Invalid
     let named = named.ok_or(Invalid::NoPrincipal)?;
     check_revoked(provider, claims, named)?;
     let kind = kind(provider, claims)?;
+    let grants = grants(provider, claims, kind);
+    if grants.is_empty() && has_group_overage(provider, claims) {
+        return Err(Invalid::GroupOverage);
+    }
     Ok(Principal {
         actor: Actor {
             via: None,
             kind,
             id: id(&provider.name, named)?,
-            grants: grants(provider, claims, kind),
+            grants,
         },
         workspace: workspace(provider, claims)?,
+    })
+}
+
+/// Returns true if Entra ID replaced a claim that the provider's rules map with a reference to Microsoft
+/// Graph. It does so for a user with more than 200 groups.
+pub fn has_group_overage(provider: &Provider, claims: &Value) -> bool {
+    let roles = provider.roles.iter().map(|rule| &rule.claim);
+    let mut pointers = roles.chain(provider.grants.iter().map(|rule| &rule.claim));
+    pointers.any(|pointer| {
+        let is_referenced = claims
+            .get("_claim_names")
+            .and_then(|it| pointer.of(it))
+            .is_some();
+        let is_flagged = claims.get("hasgroups").is_some() && pointer.names().eq(["groups"]);
+        names(pointer, claims).next().is_none() && (is_referenced || is_flagged)
     })
 }
 

@@ -59,4 +59,9 @@ pub enum Invalid {
     Workspace,
     #[error("the token does not say whether its principal is a user, a service or an agent")]
     NoType,
+    #[error(
+        "the token omits the user's groups because there are too many (Entra ID group overage): map \
+         app roles instead, or emit only the groups assigned to the application"
+    )]
+    GroupOverage,
 }

@@ -7,7 +7,7 @@
 use std::{fs, io, sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use contracts::{canonical::Digest, time::Timestamp};
+use contracts::{canonical::Digest, time::Timestamp, wording::plain};
 use form_urlencoded::Serializer;
 use reqwest::{
     RequestBuilder, StatusCode, Url,
@@ -37,6 +37,9 @@ use crate::http::body;
 /// nobody asks again after a failure.
 const KNOWN_FOR: Duration = Duration::from_mins(10);
 const FAILED_FOR: Duration = Duration::from_secs(5);
+
+/// The length of a provider's error message. Those of Entra ID have about 500 characters.
+const PROVIDER_ERROR_CHARS_MAX: usize = 800;
 
 /// Codes that are exchanged at once. Others wait, so that nobody can make this process flood a provider.
 const EXCHANGES_MAX: usize = 16;
@@ -176,10 +179,12 @@ impl Client {
             return Ok(said);
         }
         let text = |name: &str| said.get(name).and_then(Value::as_str);
-        let reason = text("error_description").or_else(|| text("error"));
+        let secrets = outbound::Secrets::default();
+        secrets.register(secret.unwrap_or_default());
+        let description = text("error_description").map(|it| secrets.mask(it));
         Err(SignInError::Refused {
             status,
-            reason: super::shown(reason.unwrap_or("it does not say why")),
+            reason: provider_error(text("error"), description.as_deref()),
         })
     }
 
@@ -212,6 +217,23 @@ impl Client {
             .header(ACCEPT, "application/json")
             .body(form.finish())
     }
+}
+
+/// Formats a provider's `error` and `error_description` as one line of limited length.
+pub fn provider_error(code: Option<&str>, description: Option<&str>) -> String {
+    let parts: Vec<&str> = code.into_iter().chain(description).collect();
+    if parts.is_empty() {
+        return "no reason given".to_owned();
+    }
+    let line = parts
+        .join(": ")
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
+    plain(&line)
+        .chars()
+        .take(PROVIDER_ERROR_CHARS_MAX)
+        .collect()
 }
 
 fn encoded(text: &str) -> String {
@@ -272,6 +294,13 @@ impl Providers {
         let provider = &trusted.provider;
         claims::vouched(provider, &claims)
             .map_err(|reason| self.refused("account of this person", reason, None))?;
+        if claims::has_group_overage(provider, &claims) {
+            let reason = Invalid::GroupOverage;
+            tracing::warn!(
+                provider = provider.name,
+                "a user may lack permissions: {reason}"
+            );
+        }
         let until = in_seconds(now).saturating_add(sign_in.session_seconds.into());
         Ok(Session::of(provider, &claims, until))
     }

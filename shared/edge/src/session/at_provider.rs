@@ -31,7 +31,7 @@ use crate::{
     http::{Refused, single},
     identity::{
         Providers,
-        sign_in::{Begun, SignInError},
+        sign_in::{Begun, SignInError, provider_error},
     },
     principals::Principals,
 };
@@ -75,6 +75,39 @@ impl Trouble {
             | SignInError::Refused { .. }
             | SignInError::NoToken(_)
             | SignInError::Secret(_) => Self::Unavailable,
+        }
+    }
+}
+
+/// A failed sign-in, with the details that the user may see.
+struct Failure {
+    trouble: Trouble,
+    details: Option<String>,
+}
+
+impl From<Trouble> for Failure {
+    fn from(trouble: Trouble) -> Self {
+        Self {
+            trouble,
+            details: None,
+        }
+    }
+}
+
+impl From<SignInError> for Failure {
+    fn from(error: SignInError) -> Self {
+        let details = match &error {
+            SignInError::Refused { reason, .. } => Some(reason.clone()),
+            SignInError::Invalid { reason, .. } => Some(reason.to_string()),
+            // These describe the operator's network and files, so only the log has them.
+            SignInError::UnknownProvider
+            | SignInError::Unreachable(_)
+            | SignInError::NoToken(_)
+            | SignInError::Secret(_) => None,
+        };
+        Self {
+            trouble: Trouble::of(&error),
+            details,
         }
     }
 }
@@ -130,7 +163,11 @@ pub async fn begin(
     let sealed = seal.seal(Purpose::SignIn, &begun, sessions.door.random_bytes());
     let cookie = sealed.and_then(|text| cookie::SIGN_IN.header(&text, is_encrypted).ok());
     let cookie = cookie.ok_or_else(|| Problem::of(Code::Internal))?;
-    Ok(redirect(&to, [cookie]))
+    let has_failed = cookie::SIGN_IN_FAILURE.value(&headers).is_some();
+    let removals = cookie::SIGN_IN_FAILURE
+        .removals(is_encrypted)
+        .filter(|_| has_failed);
+    Ok(redirect(&to, [cookie].into_iter().chain(removals)))
 }
 
 /// Takes the browser back from the provider, and gives it a session.
@@ -154,7 +191,11 @@ pub async fn finish(
     };
     let session = match session(&sessions, &begun, &asked).await {
         Ok(session) => session,
-        Err(trouble) => return redirect(&sign_in_page(trouble, &begun.next), removals),
+        Err(Failure { trouble, details }) => {
+            let details =
+                details.and_then(|it| cookie::SIGN_IN_FAILURE.header(&it, is_encrypted).ok());
+            return redirect(&sign_in_page(trouble, &begun.next), removals.chain(details));
+        }
     };
     match cookie::SESSION.header(&session, is_encrypted) {
         Ok(cookie) => redirect(&begun.next, [cookie].into_iter().chain(removals)),
@@ -169,31 +210,30 @@ async fn session(
     sessions: &Sessions,
     begun: &Begun,
     asked: &BTreeMap<String, String>,
-) -> Result<String, Trouble> {
+) -> Result<String, Failure> {
     let provider = &begun.provider;
     let Some(code) = asked.get("code") else {
-        let reason = asked.get("error").map_or("no reason", String::as_str);
-        let reason: String = reason.chars().take(100).collect();
-        tracing::info!(
-            provider,
-            reason = reason.escape_debug().to_string(),
-            "a sign-in was declined"
-        );
-        return Err(Trouble::Declined);
+        let parameter = |name| asked.get(name).map(String::as_str);
+        let reason = provider_error(parameter("error"), parameter("error_description"));
+        tracing::warn!(provider, reason, "the identity provider rejected a sign-in");
+        return Err(Failure {
+            trouble: Trouble::Declined,
+            details: Some(reason),
+        });
     };
     let principals = sessions.door.principals();
     let (providers, seal) = open(principals).ok_or(Trouble::Stale)?;
     let answered = providers.answered(begun, code, sessions.door.now()).await;
     let session = answered.map_err(|error| {
         tracing::warn!(provider, "a sign-in has failed: {}", chain(&error));
-        Trouble::of(&error)
+        Failure::from(error)
     })?;
     // Nobody is signed in whom the next request would refuse.
     let admitted = principals.resume(&session, sessions.door.now());
     admitted.map_err(|_| Trouble::Refused)?;
     let random = sessions.door.random_bytes();
     seal.seal(Purpose::Session, &session, random)
-        .ok_or(Trouble::Unavailable)
+        .ok_or_else(|| Trouble::Unavailable.into())
 }
 
 /// The address of this console that the provider sends the browser back to.

@@ -33,6 +33,15 @@ pub const SIGN_IN: Named = Named {
     max_age: Some(Duration::minutes(10)),
 };
 
+/// The reason why the last sign-in failed. Unlike a query parameter, a link cannot set it, so the sign-in page
+/// can show it.
+pub const SIGN_IN_FAILURE: Named = Named {
+    encrypted: "__Host-control-plane-sign-in-failure",
+    plain: "control-plane-sign-in-failure",
+    same_site: SameSite::Lax,
+    max_age: Some(Duration::minutes(1)),
+};
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "a browser keeps no more than some {BYTES_MAX} bytes: set `CONTROL_PLANE_SESSION_KEY_FILE`, or ask for a \

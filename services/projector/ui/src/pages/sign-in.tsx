@@ -13,7 +13,7 @@ function nextPage(url: URL): string {
 /** Reasons why a sign-in at a provider did not succeed. The address has a key, so no text of others gets on the page. */
 const TROUBLES: Record<string, string> = {
   stale: 'This sign-in was begun elsewhere, or too long ago. Begin again.',
-  declined: 'You were not signed in: the other page was left, or said no.',
+  declined: 'The identity provider did not sign you in.',
   unavailable: 'Your organisation cannot be asked who you are now. Try again, or tell an operator.',
   refused:
     'Your organisation knows you, but you may not use this control plane. An operator can change that.',
@@ -24,6 +24,8 @@ interface Ways {
   methods: string[];
   /** The names of identity providers. */
   providers?: string[];
+  /** Why the last sign-in at a provider failed. */
+  failure?: string;
 }
 
 export function SignIn() {
@@ -63,6 +65,7 @@ export function SignIn() {
 
   const next = encodeURIComponent(nextPage(url));
   const providers = ways?.providers ?? [];
+  const isFromProvider = trouble !== TROUBLES.stale && Object.values(TROUBLES).includes(trouble);
   const form = (
     <>
       <form
@@ -109,6 +112,7 @@ export function SignIn() {
         {trouble && (
           <p id="trouble" role="alert">
             {trouble}
+            {isFromProvider && ways?.failure && ` Details: ${ways.failure}`}
           </p>
         )}
         {ways && providers.length === 0 && form}

@@ -15,6 +15,7 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
         "properties": {
             "methods": { "type": "array", "items": { "type": "string" } },
             "providers": { "type": "array", "items": { "type": "string" } },
+            "failure": { "type": "string", "description": "Why this browser's last sign-in at a provider failed." },
         },
         "required": ["methods"],
     });
