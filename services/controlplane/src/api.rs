@@ -2,14 +2,15 @@
 
 mod nats;
 
-use std::{error::Error, fs, path::Path, time::Duration};
+use std::time::Duration;
 
 use contracts::{
     canonical::decimal,
     ids::{PrincipalId, WorkspaceId},
     registry::{Kind, OperationName},
 };
-use reqwest::{Certificate, ClientBuilder, Response, header};
+use outbound::{Options, SetupError, Tls};
+use reqwest::{Response, Url, header};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use self::nats::Nats;
@@ -90,8 +91,6 @@ impl Bare {
 
 /// A command may wait 10 s for its outcome before it answers that it is pending.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
-
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
 /// How operations are asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -234,7 +233,7 @@ impl Api {
 /// A client for a control plane on this machine. Connections there are not encrypted, and no
 /// certificates are loaded: a machine may have none.
 pub fn client() -> Result<reqwest::Client, Failure> {
-    built(builder().tls_certs_only([]))
+    client_at("http://localhost", Tls::default())
 }
 
 /// The addresses of commands and of queries.
@@ -247,45 +246,27 @@ fn addresses(context: &Context) -> (String, String) {
 /// A client for the control plane of a context.
 pub fn client_for(context: &Context) -> Result<reqwest::Client, Failure> {
     let mut urls = [&context.url].into_iter().chain(&context.queries_url);
-    if urls.any(|url| url.starts_with("https:")) {
-        encrypted_client(context.ca_file.as_deref())
-    } else {
-        client()
-    }
+    let encrypted = urls.find(|url| url.starts_with("https:"));
+    client_at(encrypted.unwrap_or(&context.url), context.tls())
 }
 
-/// A client for addresses with encryption. Without `ca_file`, the authorities of this machine vouch
-/// for their certificates.
-pub fn encrypted_client(ca_file: Option<&Path>) -> Result<reqwest::Client, Failure> {
-    let Some(file) = ca_file else {
-        return built(builder());
-    };
-    let unusable = |why: String| {
+/// A client for the control plane at `url`. The certificates apply only to `https:`.
+pub fn client_at(url: &str, tls: Tls) -> Result<reqwest::Client, Failure> {
+    let parsed = Url::parse(url).map_err(|error| {
         Failure::Usage(format!(
-            "`{}`, which names the authorities, cannot be used: {why}",
-            file.display()
+            "invalid URL `{url}` ({error}): use one such as `https://control-plane.example.com`"
         ))
+    })?;
+    let tls = if parsed.scheme() == "https" {
+        tls
+    } else {
+        Tls::default()
     };
-    let pem = fs::read(file).map_err(|error| unusable(error.to_string()))?;
-    let authorities = Certificate::from_pem_bundle(&pem);
-    let authorities = authorities.map_err(|error| unusable(root_of(&error)))?;
-    if authorities.is_empty() {
-        return Err(unusable("it holds no certificate".to_owned()));
+    match Options::unguarded(tls).client(&parsed) {
+        Ok(client) => Ok(client),
+        Err(error @ SetupError::Client(_)) => Err(Failure::Other(error.into())),
+        Err(error) => Err(Failure::Usage(error.to_string())),
     }
-    built(builder().tls_certs_only(authorities))
-}
-
-fn builder() -> ClientBuilder {
-    reqwest::Client::builder()
-        .connect_timeout(CONNECT_WITHIN)
-        .redirect(reqwest::redirect::Policy::none())
-        .no_proxy()
-}
-
-fn built(builder: ClientBuilder) -> Result<reqwest::Client, Failure> {
-    builder
-        .build()
-        .map_err(|error| Failure::Other(anyhow::Error::new(error).context("cannot set up HTTP")))
 }
 
 async fn accepted(response: Response) -> Result<Response, Failure> {
@@ -319,17 +300,14 @@ fn unreachable_at(url: &str, error: reqwest::Error) -> Failure {
     if error.is_builder() {
         return Failure::Usage(format!(
             "the context does not say how to ask `{url}`: {}",
-            root_of(&error)
+            outbound::cause(&error)
         ));
     }
-    let cause = root_of(&error);
+    let cause = outbound::cause(&error);
     if error.is_connect() && url.starts_with("https:") {
         return Failure::unreachable(
             format!("cannot reach `{url}`"),
-            format!(
-                "{cause}\nis it up, and is `caFile` of the context the authority that vouches for \
-                 it?"
-            ),
+            format!("{cause}\ncheck that it is running, and that the context's `caFile` is its CA"),
         );
     }
     if error.is_connect() {
@@ -347,13 +325,4 @@ fn unreachable_at(url: &str, error: reqwest::Error) -> Failure {
         format!("the connection to `{url}` broke off")
     };
     Failure::unreachable(what, cause)
-}
-
-/// The innermost cause of an error. The layers around it tell an operator nothing.
-pub fn root_of(error: &reqwest::Error) -> String {
-    let mut root: &dyn Error = error;
-    while let Some(source) = root.source() {
-        root = source;
-    }
-    root.to_string()
 }

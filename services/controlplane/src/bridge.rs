@@ -40,7 +40,7 @@ pub struct Args {
     /// Its user that may serve skills [default: the context's]
     #[arg(long, value_name = "NAME", requires = "nats_password_file")]
     nats_user: Option<String>,
-    /// The password of that user
+    /// A file with that user's password, or its NATS JWT credentials (`.creds`)
     #[arg(long, value_name = "FILE")]
     nats_password_file: Option<PathBuf>,
     #[command(flatten)]

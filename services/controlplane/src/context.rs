@@ -34,6 +34,12 @@ pub struct Context {
     /// machine's authorities.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
+    /// A client certificate (PEM), for an ingress that requires one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cert_file: Option<PathBuf>,
+    /// The private key of the client certificate, if `cert_file` does not contain it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_file: Option<PathBuf>,
     /// Certificates for a broker at `tls:`.
     #[serde(default, skip_serializing_if = "NatsTls::is_default")]
     pub nats_tls: NatsTls,
@@ -137,6 +143,15 @@ impl NatsTls {
 }
 
 impl Context {
+    /// The certificates for HTTPS.
+    pub fn tls(&self) -> outbound::Tls {
+        outbound::Tls {
+            ca_file: self.ca_file.clone(),
+            certificate_file: self.cert_file.clone(),
+            key_file: self.key_file.clone(),
+        }
+    }
+
     pub fn read(path: &Path) -> Result<Self, Failure> {
         let text = fs::read_to_string(path).map_err(|source| {
             Failure::unreachable(

@@ -44,6 +44,7 @@ pub struct Args {
     /// Who installs
     #[arg(long, default_value = INSTALLER, value_name = "NAME", requires = "nats_password_file")]
     nats_user: String,
+    /// A file with that user's password, or its NATS JWT credentials (`.creds`)
     #[arg(long, value_name = "FILE")]
     nats_password_file: Option<PathBuf>,
     #[command(flatten)]

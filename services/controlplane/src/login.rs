@@ -40,6 +40,12 @@ pub struct Login {
     /// Who vouches for its certificate (PEM); the machine's authorities where it is left out
     #[arg(long, value_name = "FILE")]
     ca_file: Option<PathBuf>,
+    /// A client certificate (PEM), for an ingress that requires one
+    #[arg(long, value_name = "FILE")]
+    cert_file: Option<PathBuf>,
+    /// The private key of the client certificate, if it is in a separate file
+    #[arg(long, value_name = "FILE", requires = "cert_file")]
+    key_file: Option<PathBuf>,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -73,6 +79,8 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
         queries_url: None,
         nats_url: String::new(),
         ca_file: absolute(args.ca_file.as_deref())?,
+        cert_file: absolute(args.cert_file.as_deref())?,
+        key_file: absolute(args.key_file.as_deref())?,
         nats_tls: crate::context::NatsTls::default(),
         // The answer to the request below names the workspace.
         workspace: WorkspaceId::global(),

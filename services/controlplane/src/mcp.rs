@@ -35,7 +35,7 @@ use self::{
     requests::{Requests, SessionKey},
 };
 use crate::{
-    api::{Api, Bare, encrypted_client},
+    api::{Api, Bare, client_at},
     failure::Failure,
     session::Global,
     up::{Encryption, Stop, args::listen},
@@ -81,7 +81,11 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         let tls = args.encryption.load(Some(listen))?;
         let (bare, url) = if let Some(url) = args.url {
             let url = url.trim_end_matches('/').to_owned();
-            let http = encrypted_client(args.ca_file.as_deref())?;
+            let tls = outbound::Tls {
+                ca_file: args.ca_file,
+                ..outbound::Tls::default()
+            };
+            let http = client_at(&url, tls)?;
             (Bare::new(http, url.clone(), url.clone()), url)
         } else {
             let context = global.context()?;

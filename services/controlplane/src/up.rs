@@ -140,8 +140,7 @@ pub async fn start_on(
         is_ours,
         staging,
     } = broker;
-    let streams = settings.stream_count()?;
-    let tls = nats_tls.options()?;
+    let (streams, tls) = (settings.stream_count()?, nats_tls.options()?);
     let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
     // The setting of someone else's log stays as it is unless the option is given.
     let own = is_ours.then_some(settings.republish);
@@ -191,8 +190,7 @@ pub async fn start_on(
     bridges::start(&args.bridges, directory, &place, children, screen).await?;
 
     let codes = Codes::default();
-    let known = codes.clone();
-    let agents = behind.door(&url)?;
+    let (known, agents) = (codes.clone(), behind.door(&url)?);
     children.start_task(|stop| gateway::serve(known, listener, encryption, behind, agents, stop));
 
     let context = Context {
@@ -200,6 +198,8 @@ pub async fn start_on(
         queries_url: None,
         nats_url,
         ca_file: absolute(args.tls_ca.as_deref())?,
+        cert_file: None,
+        key_file: None,
         nats_tls,
         workspace: settings.workspace.clone(),
         streams: streams.get(),

@@ -55,6 +55,8 @@ mod keeping;
 mod looking;
 #[path = "controlplane_it/operating.rs"]
 mod operating;
+#[path = "controlplane_it/operator_mode.rs"]
+mod operator_mode;
 #[path = "controlplane_it/overhearing.rs"]
 mod overhearing;
 /// The reference contract, read by the same code as in the tests of `contracts`.

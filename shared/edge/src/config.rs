@@ -10,7 +10,7 @@ use contracts::event::Service;
 use journal::{
     broker::Durability,
     delivery::ACK_WAIT,
-    jetstream::{BrokerTls, ConnectOptions},
+    jetstream::{BrokerTls, ConnectOptions, is_jwt_credentials},
     layout::StreamCount,
 };
 use telemetry::{logging::LogFormat, trace::settings::Traces};
@@ -300,6 +300,9 @@ impl Config {
             .tls(self.nats_tls.clone());
         match (&self.nats_user, &self.nats_password) {
             (Some(user), Some(password)) => options.credentials(user, password.reveal()),
+            (None, Some(secret)) if is_jwt_credentials(secret.reveal()) => {
+                options.credentials(service.as_str(), secret.reveal())
+            }
             (Some(_) | None, _) => options,
         }
     }

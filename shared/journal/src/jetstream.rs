@@ -99,7 +99,7 @@ pub use self::{
     headers::header_map,
     inbox::{Inbox, Losses, Refusals, Unread},
     journal::{JetStreamJournal, Size},
-    options::{BrokerTls, ConnectOptions},
+    options::{BrokerTls, ConnectOptions, is_jwt_credentials},
     servers::{Described, Server},
     settings::{InstallOptions, Installed, install},
     snapshot::{Consumer, Keeper, Snapshot, SnapshotError, Stage},

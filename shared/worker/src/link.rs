@@ -63,7 +63,8 @@ pub struct Tls {
 }
 
 impl Link {
-    /// Connects to one address or several, separated by commas.
+    /// Connects to one address or several, separated by commas. `password` may be the content of a `.creds`
+    /// file.
     pub async fn open(
         url: &str,
         user: &str,
@@ -72,8 +73,12 @@ impl Link {
     ) -> Result<Self, ConnectError> {
         let (refusals, refused) = watch::channel(0);
         let addresses: Vec<&str> = url.split(',').map(str::trim).collect();
-        let mut options =
-            ConnectOptions::with_user_and_password(user.to_owned(), password.to_owned());
+        let mut options = if password.contains("BEGIN NATS USER JWT") {
+            // The parser needs the final line break, which callers trim.
+            ConnectOptions::with_credentials(&format!("{password}\n"))?
+        } else {
+            ConnectOptions::with_user_and_password(user.to_owned(), password.to_owned())
+        };
         if let Some(ca_file) = tls.ca_file {
             options = options.add_root_certificates(ca_file);
         }

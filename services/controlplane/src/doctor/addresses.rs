@@ -59,14 +59,17 @@ pub async fn ask(setup: &Setup) -> Vec<Probe> {
     }
     let services = setup.services.iter();
     places.extend(services.map(|(who, url)| (who.clone(), url.clone(), "/readyz")));
-    let client = if places.iter().any(|(_, url, _)| url.starts_with("https:")) {
-        api::encrypted_client(setup.authorities())
-    } else {
-        api::client()
+    let tls = outbound::Tls {
+        ca_file: setup.authorities().map(Into::into),
+        ..setup
+            .context
+            .as_ref()
+            .map(crate::context::Context::tls)
+            .unwrap_or_default()
     };
     let mut answers = Vec::new();
     for (who, url, path) in places {
-        let (answer, clock) = match &client {
+        let (answer, clock) = match &api::client_at(&url, tls.clone()) {
             Ok(client) => one(client, &format!("{}{path}", url.trim_end_matches('/'))).await,
             Err(failure) => (Reply::Silent(failure.to_string()), None),
         };
@@ -84,7 +87,7 @@ async fn one(client: &reqwest::Client, url: &str) -> (Reply, Option<Clock>) {
     let asked = System.now();
     let response = match client.get(url).timeout(ANSWER_WITHIN).send().await {
         Ok(response) => response,
-        Err(error) => return (Reply::Silent(api::root_of(&error.without_url())), None),
+        Err(error) => return (Reply::Silent(outbound::cause(&error)), None),
     };
     let answered = System.now();
     let date = response.headers().get(DATE);

@@ -10,6 +10,7 @@ use std::{
 use anyhow::Context as _;
 use contracts::time::Timestamp;
 use host::clock::{Ambient as _, System};
+use outbound::proxy::Proxies;
 use reqwest::Url;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
@@ -94,6 +95,11 @@ async fn shown(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certific
         .trim_end_matches(']')
         .to_owned();
     let is_broker = parsed.scheme() != "https";
+    if !is_broker && Proxies::from_environment().for_url(&parsed)?.is_some() {
+        anyhow::bail!(
+            "certificates cannot be inspected through a proxy: add the host to `NO_PROXY`"
+        );
+    }
     let port = parsed.port().unwrap_or(if is_broker { 4222 } else { 443 });
     let provider = Arc::new(ring::default_provider());
     let roots = Arc::new(roots(authorities)?);

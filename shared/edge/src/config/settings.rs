@@ -45,7 +45,7 @@ pub const ALL: &[Setting] = &[
     all(names::NATS_USER, "The broker's user"),
     all(
         names::NATS_PASSWORD_FILE,
-        "A file that holds the password of that user",
+        "A file with that user's password, or its NATS JWT credentials (`.creds`)",
     ),
     all(
         names::NATS_CA_FILE,

@@ -21,7 +21,7 @@ use tokio::{sync::watch, time::timeout};
 
 use super::{
     call::{CallError, TRY_TIMEOUT, parse_answer, patiently},
-    options::ConnectOptions,
+    options::{ConnectOptions, is_jwt_credentials},
     pulse::Pulse,
     replies::{LAST_ANSWERED, PendingReply, Replies},
 };
@@ -86,7 +86,12 @@ impl Link {
                 }
             });
         if let (Some(user), Some(password)) = (&options.user, &options.password) {
-            broker = broker.user_and_password(user.clone(), password.clone());
+            broker = if is_jwt_credentials(password) {
+                // The parser needs the final line break, which callers trim.
+                broker.credentials(&format!("{password}\n"))?
+            } else {
+                broker.user_and_password(user.clone(), password.clone())
+            };
         }
         if options.requires_tls() {
             broker = broker.require_tls(true);

@@ -8,12 +8,18 @@ use crate::{broker::Durability, layout::StreamCount};
 /// election takes as long again, and the append then ends with an unknown result.
 const APPEND_DEADLINE: Duration = Duration::from_secs(10);
 
+/// Returns true if a password file contains a user JWT and its seed (a `.creds` file) instead of a password.
+pub fn is_jwt_credentials(secret: &str) -> bool {
+    secret.contains("BEGIN NATS USER JWT")
+}
+
 /// The address of the broker, and the user to connect as.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ConnectOptions {
     /// The address of the broker, or several addresses separated by commas.
     pub url: String,
     pub user: Option<String>,
+    /// A password, or the content of a `.creds` file.
     pub password: Option<String>,
     pub tls: BrokerTls,
     /// The name shown in the broker's monitoring.
@@ -71,7 +77,12 @@ impl ConnectOptions {
             host != "localhost" && !is_here
         };
         let mut addresses = self.url.split(',').map(str::trim);
-        self.password.is_some() && !self.requires_tls() && addresses.any(is_elsewhere)
+        // The seed of a JWT never leaves the process.
+        let has_password = self
+            .password
+            .as_deref()
+            .is_some_and(|it| !is_jwt_credentials(it));
+        has_password && !self.requires_tls() && addresses.any(is_elsewhere)
     }
 
     #[must_use]
