@@ -287,14 +287,18 @@ class Worker:
             closed.set()
 
         password, tls = self._password, self._tls
+        credentials: str | None = None
         if password is None and (path := os.environ.get("CONTROL_PLANE_NATS_PASSWORD_FILE")):
             password = Path(path).read_text().strip()
+            if "BEGIN NATS USER JWT" in password:
+                password, credentials = None, path
         if tls is None and (path := os.environ.get("CONTROL_PLANE_NATS_CA_FILE")):
             tls = ssl.create_default_context(cafile=path)
         return await nats.connect(
             [address.strip() for address in self._url.split(",")],
             user=self._user,
             password=password,
+            user_credentials=credentials,
             tls=tls,
             name="worker",
             inbox_prefix=f"_INBOX_{self._user}",
