@@ -233,9 +233,18 @@ impl Request {
         execution_id: ExecutionId,
         at_least: Option<Positions>,
     ) -> Result<GetOutput, ErrorData> {
+        self.query(execution_id, at_least, true).await
+    }
+
+    async fn query(
+        &self,
+        execution_id: ExecutionId,
+        at_least: Option<Positions>,
+        with_payloads: bool,
+    ) -> Result<GetOutput, ErrorData> {
         let input = GetInput {
             execution_id,
-            include_payloads: Some(true),
+            include_payloads: Some(with_payloads),
             at_least,
         };
         let output = self.api.ask(OperationName::ExecutionGet, &input).await;
@@ -286,6 +295,7 @@ impl Request {
                 item = items.next() => item,
                 () = sleep_until(check_at) => None,
             };
+            let is_end = matches!(&item, Some((Item::Event(event), _)) if event.is_end());
             match item {
                 Some((Item::Progress(progress), _)) => {
                     // A retried step begins again, but progress must increase.
@@ -309,16 +319,18 @@ impl Request {
                     if is_task {
                         return self.get(id, position).await;
                     }
-                    if !event.is_end() && Instant::now() < wait_until {
+                    if !is_end && Instant::now() < wait_until {
                         continue;
                     }
                 }
                 None => {}
             }
-            let output = self.get(id, position.clone()).await?;
+            // Payloads may have megabytes, and only the result needs them.
+            let output = self.query(id, position.clone(), is_end).await?;
             let now = Instant::now();
             check_at = match activity(&output) {
-                Activity::Ended => return Ok(output),
+                Activity::Ended if is_end => return Ok(output),
+                Activity::Ended => return self.get(id, position).await,
                 _ if now < wait_until => wait_until,
                 Activity::ToolRuns if patience == Patience::Tool => now + WORK_WAIT,
                 Activity::ToolRuns | Activity::ServicesWork

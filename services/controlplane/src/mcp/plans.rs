@@ -42,10 +42,8 @@ type Arguments = Map<String, Value>;
 
 pub fn tools() -> [Tool; 4] {
     let plan = || {
-        let plan = json!({
-            "description": PLAN_FORMAT,
-            "anyOf": [{ "type": "string" }, { "type": "object", "properties": {} }],
-        });
+        // An object is accepted too, but strict mode cannot describe one with arbitrary fields.
+        let plan = json!({ "type": "string", "description": PLAN_FORMAT });
         let text =
             json!({ "type": "string", "description": "The goal, in words. Approvers read this." });
         schema(&json!({ "text": text, "plan": plan }), &["text", "plan"])
@@ -162,7 +160,7 @@ async fn submit(
     };
     let text = string(&arguments, "text")?.to_owned();
     let mut draft = match arguments.remove("plan") {
-        Some(Value::String(json)) => contracts::canonical::reading::Reader::INPUT
+        Some(Value::String(json)) => contracts::canonical::reading::Reader::LARGE_INPUT
             .value(json.as_bytes())
             .map_err(|error| invalid(format!("`plan` is not valid JSON: {error}")))?,
         Some(plan) => plan,

@@ -88,6 +88,10 @@ impl Response<'_> {
             format!("Not available yet. {state}\n{link}\nRepeat this request later.")
         };
         let data = json!({ EXECUTION: self.meta() });
+        let failure = self.output.execution.failure.as_ref();
+        if failure.is_some_and(|failure| failure.code == "compile") {
+            return Err(ErrorData::invalid_params(message, Some(data)));
+        }
         Err(ErrorData::internal_error(message, Some(data)))
     }
 
@@ -245,8 +249,10 @@ pub fn failure(output: &GetOutput) -> String {
         lines.extend(findings.iter().map(|finding| {
             let path = finding.path.strip_prefix(ARGUMENTS);
             let path = path.map(|path| path.strip_prefix("/$literal").unwrap_or(path));
-            let path = path.unwrap_or(&finding.path);
-            format!("- `{path}`: {} ({})", finding.message, finding.code)
+            match path.unwrap_or(&finding.path) {
+                "" => format!("- {} ({})", finding.message, finding.code),
+                path => format!("- `{path}`: {} ({})", finding.message, finding.code),
+            }
         }));
     }
     lines.push(format!("Execution id: {}", record.execution_id));

@@ -10,7 +10,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use contracts::subject::SKILL_ROOT;
+use contracts::subject::{PROGRESS_ROOT, SKILL_ROOT};
 use journal::broker::{ACCOUNT, ServerConfig};
 use tokio::{io::AsyncWriteExt as _, process::Command, time::timeout};
 
@@ -174,6 +174,8 @@ pub fn config(
     for worker in users.iter_mut().filter(|user| user.name == WORKER) {
         let skills = format!("{SKILL_ROOT}.{}.>", settings.workspace);
         worker.permissions.subscribe.push(skills);
+        let progress = format!("{PROGRESS_ROOT}.{}.>", settings.workspace);
+        worker.permissions.publish.push(progress);
     }
     Ok(ServerConfig {
         listen: "127.0.0.1:-1".to_owned(),

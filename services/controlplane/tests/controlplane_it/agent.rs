@@ -15,7 +15,7 @@ use axum::{
 use reqwest::Method;
 use serde_json::{Value, json};
 use testkit::process::Process;
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, runtime::Builder};
 
 use crate::world::{World, command};
 
@@ -83,11 +83,16 @@ impl Office {
     pub async fn open() -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let calls = Calls::default();
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/mcp", listener.local_addr().unwrap());
         let routes = Router::new().route("/mcp", post(serve));
         let routes = routes.with_state(Arc::clone(&calls));
-        tokio::spawn(async { axum::serve(listener, routes).await });
+        // Commands block the test's thread, and some of them call this server.
+        std::thread::spawn(move || {
+            let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+            listener.set_nonblocking(true).unwrap();
+            runtime.block_on(async { axum::serve(TcpListener::from_std(listener)?, routes).await })
+        });
         let world = World::up().await;
         let directory = world.directory.path();
         let out = directory.to_str().unwrap();

@@ -25,7 +25,7 @@ fn contains(block: &Value, part: &str) {
     assert!(block["text"].as_str().unwrap().contains(part), "{block}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_collected_result_or_error_is_never_returned_again() {
     let mut office = Office::open().await;
     let agent = office.patient_agent().await;
@@ -66,7 +66,7 @@ async fn a_collected_result_or_error_is_never_returned_again() {
     office.replays_without_differences();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn identical_calls_share_one_approval_and_one_effect() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
@@ -114,7 +114,7 @@ async fn identical_calls_share_one_approval_and_one_effect() {
     office.replays_without_differences();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_cancellation_ends_its_own_call_and_a_disconnect_is_shown_to_approvers() {
     let office = Office::open().await;
     let (agent, other) = (office.agent(0).await, office.agent(0).await);
@@ -136,7 +136,7 @@ async fn a_cancellation_ends_its_own_call_and_a_disconnect_is_shown_to_approvers
     office.replays_without_differences();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn an_unknown_outcome_is_not_repeated_until_an_operator_resolves_it() {
     let office = Office::open().await;
     let agent = office.patient_agent().await;
@@ -162,7 +162,7 @@ async fn an_unknown_outcome_is_not_repeated_until_an_operator_resolves_it() {
     office.replays_without_differences();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn an_agent_learns_of_holds_and_corrections() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
@@ -204,7 +204,7 @@ async fn an_agent_learns_of_holds_and_corrections() {
     office.replays_without_differences();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_plan_may_be_a_string_that_names_tools_and_runs_again_once_collected() {
     let office = Office::open().await;
     let agent = office.patient_agent().await;

@@ -130,3 +130,13 @@ fn only_the_requester_reports() {
     let rejection = intake::report_caller(world.known(), Collected, &who("ann"), at(0));
     assert_eq!(rejection.unwrap_err().code(), "FORBIDDEN");
 }
+
+#[test]
+fn a_client_that_reconnects_for_each_poll_does_not_fill_the_history() {
+    let mut world = blocked();
+    for _ in 0..600 {
+        report(&mut world, Disconnected);
+        report(&mut world, Waiting);
+    }
+    assert!(world.log.len() <= 1001, "{}", world.log.len());
+}

@@ -31,6 +31,10 @@ use crate::{
 /// overnight.
 pub const JOIN_WINDOW_MS: u64 = 24 * 60 * 60 * 1000;
 
+/// Some clients open a new session for each poll. Their disconnects must not fill the history, which would
+/// stop the execution.
+const DISCONNECTS_UNTIL_VERSION: u64 = 1000;
+
 /// The id of the execution with this number among a sender's identical requests. Numbers count from 1
 /// without gaps, so concurrent requests compete for the same id and the log's append decides between them.
 pub fn repetition_id(
@@ -76,7 +80,10 @@ pub fn report_caller(known: &Known, state: CallerState, by: &Actor, now: Timesta
         return Err(Rejection::NotRequester(requester.person().clone()));
     }
     let is_news = match state {
-        CallerState::Disconnected => open(known).is_ok() && known.caller == Caller::Waiting,
+        CallerState::Disconnected => {
+            let has_room = known.head.version < DISCONNECTS_UNTIL_VERSION;
+            has_room && open(known).is_ok() && known.caller == Caller::Waiting
+        }
         CallerState::Waiting => open(known).is_ok() && known.caller != Caller::Waiting,
         CallerState::Collected => known.is_ended() && known.collected_at().is_none(),
     };
