@@ -138,7 +138,9 @@ impl Link {
             let connect = |mode| connect(endpoint, &environment, &is_lost, mode);
             let service = match connect(newest).await {
                 // An older server may respond with anything to a request that it does not know.
-                Err(OpenError::Handshake(_)) => connect(ClientLifecycleMode::Initialize).await?,
+                Err(OpenError::Handshake(_) | OpenError::Credentials(_)) => {
+                    connect(ClientLifecycleMode::Initialize).await?
+                }
                 opened => opened?,
             };
             // A cached tool list would hide a changed tool.

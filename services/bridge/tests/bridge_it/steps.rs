@@ -164,7 +164,7 @@ async fn a_tool_that_changed_since_it_was_signed_is_imported_again() {
     fs::write(here.join("calls.changed"), "").unwrap();
     let file = here.join("faulty.bridge.json");
     let old = bridge(&world, "mcp", &file).await;
-    old.line("is not what was signed").await;
+    old.line("differs from the signed one").await;
 
     let id = approved(&world, "works").await;
     assert_eq!(world.type_in(&["execution", "watch", &id]).code, 1);
