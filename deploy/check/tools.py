@@ -136,9 +136,8 @@ class Check:
         agent.ask("notes__writeNote", body={"text": "hello"})
         self.vote("approve")
         written = agent.answer()
-        expect(
-            written["structured"] == {"status": 201, "body": {"text": "hello"}}, "the note is not written", str(written)
-        )
+        result = [written["structured"][field] for field in ("status", "body")]
+        expect(result == [201, {"text": "hello"}], "the note is not written", str(written))
 
         agent.ask("notes__writeNote", body={"text": "the power goes"})
         self.vote("approve")

@@ -16,7 +16,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    http::{HttpAction, HttpApi, Parameter, Place},
+    http::{BodyFormat, Encoding, HttpAction, HttpApi, Parameter, Place, ResponseFormat, Style},
     mcp::{McpAction, McpMethod, McpServer, McpTools, Process},
     remote::{Auth, Basic, Remote},
 };

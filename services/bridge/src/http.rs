@@ -1,83 +1,164 @@
 //! The operations of an HTTP API, as actions.
 //!
-//! * [`request`]: a request from the inputs of a call
-//! * [`outcome`]: what an answer, or its absence, says of the effect
+//! * `request`: builds a request from the inputs of a call
+//! * `response`: converts a response to an output
+//! * `outcome`: decides whether the operation took effect
 //! * [`import`]: the actions that an OpenAPI document describes
 
 pub mod import;
+mod media;
 mod outcome;
 mod request;
+mod response;
 
 use std::{collections::BTreeMap, time::Duration};
 
 use contracts::ids::ActionName;
-use tokio::time::{Instant, sleep, timeout};
-use worker::{Call, Failure, Reply};
+use reqwest::{Request, StatusCode, Url, header::LOCATION};
+use tokio::time::{Instant, sleep, timeout_at};
+use worker::{Call, Failure, Reply, Response};
 
-use self::outcome::Answered;
+use self::{outcome::Outcome, response::Received};
 use crate::{
     file::{HttpAction, HttpApi, Unusable},
-    remote,
+    remote::{Connection, Credentials},
 };
 
-/// The shortest pause before a request is sent again, whatever the API says.
-const AGAIN_AFTER_MIN: Duration = Duration::from_secs(1);
+/// The shortest pause before a request is sent again, whatever the API specifies.
+const RETRY_AFTER_MIN: Duration = Duration::from_secs(1);
 
-/// An HTTP API, and the operations of it that are served.
+/// The most redirects that one read follows.
+const REDIRECTS_MAX: usize = 5;
+
+/// An HTTP API and the operations that the bridge serves.
 pub struct Api {
-    connection: remote::Connection,
-    actions: BTreeMap<ActionName, HttpAction>,
+    operations: BTreeMap<ActionName, Operation>,
+}
+
+struct Operation {
+    action: HttpAction,
+    connection: Connection,
 }
 
 impl Api {
     pub fn new(api: HttpApi) -> Result<Self, Unusable> {
-        let connection = remote::Connection::new(&api.server)?;
-        for action in api.actions.values() {
-            let unknown = || Unusable::Method(action.method.clone());
-            request::method(action).ok_or_else(unknown)?;
+        let default = Connection::new(&api.server)?;
+        let mut others: BTreeMap<String, Connection> = BTreeMap::new();
+        let mut operations = BTreeMap::new();
+        for (name, action) in api.actions {
+            request::method(&action).ok_or_else(|| Unusable::Method(action.method.clone()))?;
+            if let Some(url) = action
+                .server
+                .as_ref()
+                .filter(|it| !others.contains_key(*it))
+            {
+                others.insert(url.clone(), default.at(url)?);
+            }
+            let own = action.server.as_ref().and_then(|url| others.get(url));
+            let connection = own.unwrap_or(&default).clone();
+            operations.insert(name, Operation { action, connection });
         }
-        Ok(Self {
-            connection,
-            actions: api.actions,
-        })
+        Ok(Self { operations })
     }
 
-    /// Calls the operation of an action, and tells the outcome within the time given. Where the API asks
-    /// for a pause and the time allows it, the same request is sent again after it.
-    pub async fn call(&self, call: &Call, within: Duration) -> Reply {
-        let action = call.action.parse::<ActionName>().ok();
-        let Some(action) = action.and_then(|action| self.actions.get(&action)) else {
+    /// Calls the operation of an action and reports the outcome within the given time. If the API
+    /// requests a pause and there is time, the same request is sent again after it.
+    pub async fn call(&self, call: &Call, within: Duration) -> Response {
+        let failed = |code, message| Reply::Error(Failure::permanent(code, message)).into();
+        let name = call.action.parse::<ActionName>().ok();
+        let Some(operation) = name.and_then(|name| self.operations.get(&name)) else {
             let message = format!("this bridge has no operation for `{}`", call.action);
-            return Reply::Error(Failure::permanent("NOT_SERVED", message));
+            return failed("NOT_SERVED", message);
         };
-        let until = Instant::now() + within;
+        let request = match request::of(operation.connection.url(), &operation.action, call) {
+            Ok(request) => request,
+            Err(reason) => return failed("INVALID_INPUT", reason),
+        };
+        let deadline = Instant::now() + within;
         loop {
-            let credentials = match self.connection.credentials().await {
-                Ok(credentials) => credentials,
-                Err(error) => return Reply::Error(error.failure()),
+            let secrets = operation.connection.secrets();
+            let outcome = match operation.attempt(&request, deadline).await {
+                Ok(received) => outcome::of_response(&received, &operation.action, secrets),
+                Err(outcome) => outcome,
             };
-            let (client, url) = (self.connection.client(), self.connection.url());
-            let mut request = match request::of(&client, url, &credentials.headers, action, call) {
-                Ok(request) => request,
-                Err(why) => return Reply::Error(Failure::permanent("INVALID_INPUT", why)),
-            };
-            *request.url_mut() = credentials.url(request.url());
-            let left = until.saturating_duration_since(Instant::now());
-            let answered = timeout(left, outcome::fetch(&client, request)).await;
-            match outcome::of(answered.ok(), action) {
-                Answered::Reply(reply) => return reply,
-                Answered::Busy {
+            match outcome {
+                Outcome::Final(response) => return response,
+                Outcome::Busy {
                     failure,
-                    again_after,
+                    retry_after,
                 } => {
-                    let left = until.saturating_duration_since(Instant::now());
-                    let pause = again_after.map(|pause| pause.max(AGAIN_AFTER_MIN));
+                    let left = deadline.saturating_duration_since(Instant::now());
+                    let pause = retry_after.map(|pause| pause.max(RETRY_AFTER_MIN));
                     let Some(pause) = pause.filter(|pause| *pause < left) else {
-                        return Reply::Error(failure);
+                        return Reply::Error(failure).into();
                     };
                     sleep(pause).await;
                 }
             }
         }
+    }
+}
+
+impl Operation {
+    /// Sends a request, again if its credentials have expired, and follows the redirects of a read.
+    /// Returns an error if no response arrives.
+    async fn attempt(&self, request: &Request, deadline: Instant) -> Result<Received, Outcome> {
+        let mut credentials = self.credentials(deadline).await?;
+        let mut url = request.url().clone();
+        let mut received = self.send(request, &url, &credentials, deadline).await?;
+        if received.status == StatusCode::UNAUTHORIZED {
+            self.connection.rejected(&credentials);
+            let renewed = self.credentials(deadline).await?;
+            if renewed != credentials {
+                credentials = renewed;
+                received = self.send(request, &url, &credentials, deadline).await?;
+            }
+        }
+        for _ in 0..REDIRECTS_MAX {
+            let Some(target) = self.redirect_target(&url, &received) else {
+                break;
+            };
+            url = target;
+            received = self.send(request, &url, &credentials, deadline).await?;
+        }
+        Ok(received)
+    }
+
+    async fn credentials(&self, deadline: Instant) -> Result<Credentials, Failure> {
+        match timeout_at(deadline, self.connection.credentials()).await {
+            Ok(credentials) => credentials.map_err(|error| error.failure()),
+            Err(_) => Err(Failure::transient(
+                "CREDENTIALS_UNAVAILABLE",
+                "the token endpoint did not respond in time",
+            )),
+        }
+    }
+
+    async fn send(
+        &self,
+        request: &Request,
+        url: &Url,
+        credentials: &Credentials,
+        deadline: Instant,
+    ) -> Result<Received, Outcome> {
+        let request = request::authenticated(request, url, credentials).ok_or_else(|| {
+            Failure::permanent("INVALID_INPUT", "cannot add credentials to the request")
+        })?;
+        let client = self.connection.client();
+        timeout_at(deadline, response::fetch(&client, request))
+            .await
+            .map_err(|_| outcome::of_timeout(&self.action))?
+            .map_err(|error| outcome::of_error(&error, &self.action, self.connection.secrets()))
+    }
+
+    /// The redirect to follow. Only reads follow one, and only within the server's origin, because
+    /// the request carries credentials.
+    fn redirect_target(&self, from: &Url, received: &Received) -> Option<Url> {
+        let is_followed = self.action.response.is_some()
+            && self.action.is_safe()
+            && received.status.is_redirection()
+            && !outcome::is_result(received.status, &self.action);
+        let target = from.join(received.header(&LOCATION)?).ok()?;
+        (is_followed && target.origin() == from.origin()).then_some(target)
     }
 }

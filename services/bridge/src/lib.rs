@@ -18,10 +18,3 @@ pub mod serving;
 
 /// The largest output in bytes. A reply has room for a native result of the same size.
 pub const OUTPUT_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX / 2;
-
-/// Gives the HTTP clients of tests their cryptography, as the command does for its own.
-#[cfg(test)]
-fn encrypted() {
-    // Fails if another test was first, which does no harm.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-}

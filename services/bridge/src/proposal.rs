@@ -1,7 +1,15 @@
-//! A manifest and a bridge file for tools that exist already. People look through them, above all at
-//! effects and risks, and sign the manifest.
+//! Manifests and a bridge file for existing tools. A reviewer checks them, above all the effects and
+//! risks, and signs the manifests.
+//!
+//! * `classification`: guesses payments and reads that can carry data out
+//! * `access`: maps credentials to a server's security schemes
+//! * `revision`, `merging`, `splitting`: preserve earlier edits and keep manifests within limits
 
+mod access;
 mod classification;
+mod merging;
+mod revision;
+mod splitting;
 
 use std::collections::BTreeMap;
 
@@ -16,7 +24,13 @@ use contracts::{
 use serde::Serialize;
 use serde_json::Value;
 
-pub use self::classification::classify;
+pub use self::{
+    access::{Access, Configured, OAuthClient, Scheme},
+    classification::classify,
+    merging::Change,
+    revision::{Previous, Revision, RevisionError, Snapshot, part_key, revise},
+    splitting::Size,
+};
 use crate::file::{BridgeFile, BridgedSkill, Tools};
 
 /// The longest name of an entry point.
@@ -50,6 +64,30 @@ pub struct LeftOut {
     pub reason: String,
 }
 
+/// Something that the reviewer should know about an import or one of its actions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Note {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub action: Option<ActionName>,
+    pub message: String,
+}
+
+impl Note {
+    pub fn general(message: impl Into<String>) -> Self {
+        Self {
+            action: None,
+            message: message.into(),
+        }
+    }
+
+    pub fn about(action: &ActionName, message: String) -> Self {
+        Self {
+            action: Some(action.clone()),
+            message,
+        }
+    }
+}
+
 #[derive(Debug, Clone)]
 pub struct Proposal {
     pub manifest: SkillManifest,
@@ -77,11 +115,6 @@ impl Found {
             actions: self.actions.clone(),
             playbooks: BTreeMap::new(),
         };
-        // What is signed includes how each action is carried out, and not where or with which secrets.
-        let carried_out = match &self.tools {
-            Tools::Mcp(tools) => Digest::of_json(&tools.actions)?,
-            Tools::Http(api) => Digest::of_json(&api.actions)?,
-        };
         let manifest = SkillManifest {
             schema_version: "1.0.0".to_owned(),
             skill: ManifestSkill {
@@ -95,7 +128,7 @@ impl Found {
                 repository_url: Optional::Absent,
             },
             artifact: ManifestArtifact {
-                digest: format!("sha256:{carried_out}"),
+                digest: artifact_digest(&self.tools)?,
                 files: Optional::Absent,
             },
             compatibility: ManifestCompatibility {
@@ -122,6 +155,15 @@ impl Found {
             },
         })
     }
+}
+
+/// The digest that a manifest signs. It covers how each action is called, but no credentials.
+fn artifact_digest(tools: &Tools) -> Result<String, NotCanonical> {
+    let digest = match tools {
+        Tools::Mcp(tools) => Digest::of_json(&tools.actions)?,
+        Tools::Http(api) => Digest::of_json(&api.actions)?,
+    };
+    Ok(format!("sha256:{digest}"))
 }
 
 /// The entry point for a skill's key: its letters and digits, with `-` for everything else.

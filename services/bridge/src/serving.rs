@@ -119,6 +119,6 @@ async fn answer(by_version: Arc<Served>, call: Call, progress: Progress) -> Resp
     let within = call.time_left().unwrap_or_default().saturating_sub(MARGIN);
     match tool.as_ref() {
         Tool::Mcp(server) => server.call(&call, within, &progress).await,
-        Tool::Http(api) => api.call(&call, within).await.into(),
+        Tool::Http(api) => api.call(&call, within).await,
     }
 }

@@ -38,9 +38,12 @@ pub struct InvalidSchema(pub String);
 /// Maximum number of faults reported for one instance.
 const FAULTS_MAX: usize = 50;
 
+/// The budget that each pattern uses, if all patterns of its schema are small.
+pub const SMALL_PATTERN_BYTES: usize = 128 * 1024;
+
 /// Maximum sizes of a small and of a large compiled pattern, in bytes. The pattern of an e-mail
 /// address takes 30 KiB. Sixty letters of any script take 3 MiB and 30 ms.
-const PATTERN_BYTES: [usize; 2] = [128 * 1024, 4 * 1024 * 1024];
+const PATTERN_BYTES: [usize; 2] = [SMALL_PATTERN_BYTES, 4 * 1024 * 1024];
 
 /// Limit on all compiled patterns of one manifest together, in bytes: 512 small ones, or 16 large
 /// ones.

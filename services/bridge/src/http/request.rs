@@ -1,192 +1,151 @@
-//! A request from the inputs of a call.
+//! Builds an HTTP request from the inputs of a call.
 
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+mod body;
+mod style;
+
 use reqwest::{
-    Client, Method, Request, Url,
-    header::{ACCEPT, HeaderMap, HeaderName, HeaderValue},
+    Method, Request, Url,
+    header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue},
 };
-use serde_json::{Map, Value};
+use serde_json::Value;
 use worker::{
     Call,
     wire::{IDEMPOTENCY_KEY, TOKEN, TRACEPARENT, TRACESTATE},
 };
 
-use crate::file::{HttpAction, Parameter, Place};
+use self::style::Escape;
+use super::media::{self, Media};
+use crate::{
+    file::{HttpAction, Parameter, Place},
+    remote::Credentials,
+};
 
-/// The input that becomes the request's body.
+/// The input that becomes the request body.
 pub const BODY: &str = "body";
 
-/// Everything that is encoded in a segment of a path.
-const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
-    .remove(b'-')
-    .remove(b'_')
-    .remove(b'.')
-    .remove(b'~');
+/// The input that selects the body's format, if an operation has several.
+pub const MEDIA_TYPE: &str = "bodyMediaType";
 
-/// The method of an operation. `None` if HTTP has none of that name.
+/// The method of an operation, or `None` if it is invalid.
 pub fn method(action: &HttpAction) -> Option<Method> {
     Method::from_bytes(action.method.to_ascii_uppercase().as_bytes()).ok()
 }
 
-/// Returns the request, or the reason why the inputs do not make one.
-pub fn of(
-    client: &Client,
-    base: &Url,
-    headers: &HeaderMap,
-    action: &HttpAction,
-    call: &Call,
-) -> Result<Request, String> {
-    let empty = Map::new();
-    let inputs = call.inputs.as_object().unwrap_or(&empty);
-    let mut path = action.path.clone();
-    let mut query: Vec<(&str, String)> = Vec::new();
-    let mut sent = HeaderMap::new();
-    for (input, Parameter { place, name }) in &action.parameters {
-        let texts = texts(inputs.get(input));
-        let texts = texts
-            .ok_or_else(|| format!("`{input}` is an object, and cannot be sent in a {place:?}"))?;
-        match place {
-            Place::Path => {
-                let text = texts.join(",");
-                // A segment of dots would lead to another path, however it is encoded.
-                if text.is_empty() || text.chars().all(|c| c == '.') {
-                    return Err(format!("`{input}` is `{text}`, which is no part of a path"));
-                }
-                let text = utf8_percent_encode(&text, SEGMENT).to_string();
-                path = path.replace(&format!("{{{name}}}"), &text);
-            }
-            Place::Query => query.extend(texts.into_iter().map(|text| (name.as_str(), text))),
-            Place::Header if texts.is_empty() => {}
-            Place::Header => {
-                let unfit = |_| format!("`{input}` cannot be sent as the header `{name}`");
-                let value = HeaderValue::from_str(&texts.join(",")).map_err(unfit)?;
-                let name = HeaderName::from_bytes(name.as_bytes());
-                sent.insert(
-                    name.map_err(|_| format!("`{input}` names no header"))?,
-                    value,
-                );
-            }
+/// Returns the request without credentials, or the reason why the inputs are invalid.
+pub fn of(base: &Url, action: &HttpAction, call: &Call) -> Result<Request, String> {
+    let method = method(action).ok_or_else(|| format!("invalid method `{}`", action.method))?;
+    let mut request = Request::new(method, url(base, action, &call.inputs)?);
+    *request.headers_mut() = headers(action, call)?;
+    if let Some(body) = call.inputs.get(BODY) {
+        let requested = call.inputs.get(MEDIA_TYPE).and_then(Value::as_str);
+        let content = body::encode(&action.bodies, requested, body)?;
+        if !request.headers().contains_key(CONTENT_TYPE) {
+            set(request.headers_mut(), "Content-Type", &content.media_type)?;
         }
+        *request.body_mut() = Some(content.bytes.into());
     }
+    // Some servers respond with 411 to these methods unless the length is stated.
+    let expects_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
+    let bytes = request.body().and_then(reqwest::Body::as_bytes);
+    if expects_body && bytes.is_none_or(<[u8]>::is_empty) {
+        request.headers_mut().insert(CONTENT_LENGTH, 0.into());
+    }
+    Ok(request)
+}
+
+/// Copies a request for a URL and adds credentials. They replace headers of the same name, so that no input
+/// can override them.
+pub fn authenticated(request: &Request, url: &Url, credentials: &Credentials) -> Option<Request> {
+    let mut copy = request.try_clone()?;
+    *copy.url_mut() = url.clone();
+    credentials.apply(&mut copy);
+    Some(copy)
+}
+
+fn url(base: &Url, action: &HttpAction, inputs: &Value) -> Result<Url, String> {
+    let mut target = action.path.clone();
+    for (input, parameter, value) in parameters(action, inputs, Place::Path) {
+        let Parameter { name, encoding, .. } = parameter;
+        let text = style::expanded(name, &value, encoding, Escape::Reserved).unwrap_or_default();
+        // An empty segment or one of dots would address another resource, however it is encoded.
+        if text.chars().all(|c| c == '.') {
+            return Err(format!(
+                "`{input}` is `{text}`, which is not a valid path segment"
+            ));
+        }
+        target = target.replace(&format!("{{{name}}}"), &text);
+    }
+    let (path, fixed_query) = target.split_once('?').unwrap_or((&target, ""));
+    let pairs = parameters(action, inputs, Place::Query).flat_map(|(_, parameter, value)| {
+        let Parameter { name, encoding, .. } = parameter;
+        style::pairs(name, &value, encoding, Escape::for_query(encoding))
+    });
+    let pairs = style::join_pairs(pairs.collect(), "&");
+    let mut query = vec![base.query().unwrap_or_default(), fixed_query, &pairs];
+    query.retain(|part| !part.is_empty());
     let mut url = base.clone();
     url.set_path(&format!("{}{path}", base.path().trim_end_matches('/')));
-    if !query.is_empty() {
-        url.query_pairs_mut().extend_pairs(query);
+    url.set_query((!query.is_empty()).then(|| query.join("&")).as_deref());
+    Ok(url)
+}
+
+fn headers(action: &HttpAction, call: &Call) -> Result<HeaderMap, String> {
+    let mut headers = HeaderMap::new();
+    let accept = match &action.response {
+        Some(response) => response.accept.as_deref().unwrap_or("*/*"),
+        None => media::JSON,
+    };
+    set(&mut headers, ACCEPT.as_str(), accept)?;
+    set(&mut headers, IDEMPOTENCY_KEY, &call.idempotency_key)?;
+    for (_, parameter, value) in parameters(action, &call.inputs, Place::Header) {
+        let Parameter { name, encoding, .. } = parameter;
+        if let Some(text) = style::expanded(name, &value, encoding, Escape::Nothing) {
+            set(&mut headers, name, &text)?;
+        }
     }
-    let method = method(action).ok_or_else(|| format!("`{}` is no method", action.method))?;
-    let mut request = client
-        .request(method, url)
-        .header(ACCEPT, "application/json")
-        .header(IDEMPOTENCY_KEY, &call.idempotency_key)
-        .headers(sent);
-    if let Some(body) = inputs.get(BODY) {
-        request = request.json(body);
-    }
-    let told = [
-        (TRACEPARENT, &call.traceparent),
-        (TRACESTATE, &call.tracestate),
-        (
-            TOKEN,
-            if action.reports_later {
-                &call.token
-            } else {
-                &None
-            },
-        ),
-    ];
-    for (name, value) in told {
+    let cookies = parameters(action, &call.inputs, Place::Cookie)
+        .flat_map(|(_, it, value)| style::pairs(&it.name, &value, &it.encoding, Escape::Reserved));
+    let cookies = style::join_pairs(cookies.collect(), "; ");
+    let token = call.token.as_ref().filter(|_| action.reports_later);
+    for (name, value) in [
+        ("Cookie", Some(&cookies).filter(|it| !it.is_empty())),
+        (TRACEPARENT, call.traceparent.as_ref()),
+        (TRACESTATE, call.tracestate.as_ref()),
+        (TOKEN, token),
+    ] {
         if let Some(value) = value {
-            request = request.header(name, value);
+            set(&mut headers, name, value)?;
         }
     }
-    // The headers of the bridge file come last, so that no input takes their place.
-    let request = request.headers(headers.clone()).build();
-    request.map_err(|error| format!("the inputs make no request: {error}"))
+    Ok(headers)
 }
 
-/// The texts of a value outside a body. Absent values have none. `None` for an object.
-fn texts(value: Option<&Value>) -> Option<Vec<String>> {
-    match value {
-        None | Some(Value::Null) => Some(Vec::new()),
-        Some(Value::String(text)) => Some(vec![text.clone()]),
-        Some(value @ (Value::Bool(_) | Value::Number(_))) => Some(vec![value.to_string()]),
-        Some(Value::Array(items)) => {
-            let items = items.iter().map(|item| texts(Some(item)));
-            Some(items.collect::<Option<Vec<_>>>()?.concat())
-        }
-        Some(Value::Object(_)) => None,
-    }
+fn set(headers: &mut HeaderMap, name: &str, value: &str) -> Result<(), String> {
+    let value = HeaderValue::from_str(value)
+        .map_err(|_| format!("the value of the header `{name}` contains a control character"))?;
+    let name = HeaderName::from_bytes(name.as_bytes())
+        .map_err(|_| format!("invalid header name `{name}`"))?;
+    headers.insert(name, value);
+    Ok(())
 }
 
-#[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-mod tests {
-    use std::collections::BTreeMap;
-
-    use serde_json::json;
-
-    use super::*;
-
-    fn call(inputs: &Value) -> Call {
-        serde_json::from_value(json!({
-            "workspace": "demo", "executionId": "e", "runId": "e:1", "stepId": "s", "skill": "shop",
-            "version": "1.0.0", "action": "order", "attempt": 1, "idempotencyKey": "key",
-            "deadline": "2030-01-01T00:00:00Z", "inputs": inputs,
-        }))
-        .unwrap()
-    }
-
-    fn built(inputs: &Value) -> Result<Request, String> {
-        let parameter = |place, name: &str| Parameter {
-            place,
-            name: name.to_owned(),
+/// The parameters in one location, with their values. An absent value is null, and the value of a
+/// parameter with a JSON media type is its JSON text.
+fn parameters<'a>(
+    action: &'a HttpAction,
+    inputs: &'a Value,
+    place: Place,
+) -> impl Iterator<Item = (&'a String, &'a Parameter, Value)> {
+    let parameters = action.parameters.iter();
+    let parameters = parameters.filter(move |(_, parameter)| parameter.place == place);
+    parameters.map(|(input, parameter)| {
+        let media_type = parameter.encoding.content_type.as_deref();
+        let value = match inputs.get(input) {
+            Some(value) if media_type.map(Media::of) == Some(Media::Json) => {
+                Value::String(style::json(value))
+            }
+            value => value.cloned().unwrap_or_default(),
         };
-        let action = HttpAction {
-            method: "post".to_owned(),
-            path: "/orders/{id}/notes".to_owned(),
-            parameters: BTreeMap::from([
-                ("id".to_owned(), parameter(Place::Path, "id")),
-                ("tags".to_owned(), parameter(Place::Query, "tag")),
-                ("reason".to_owned(), parameter(Place::Header, "X-Reason")),
-            ]),
-            reports_later: false,
-        };
-        crate::encrypted();
-        let base = Url::parse("https://shop.example/v2/").unwrap();
-        of(
-            &Client::new(),
-            &base,
-            &HeaderMap::new(),
-            &action,
-            &call(inputs),
-        )
-    }
-
-    #[test]
-    fn inputs_stand_in_their_places() {
-        let request = built(&json!({
-            "id": "a/b ü?", "tags": ["x&y", 2], "reason": "late", "body": {"text": "hello"},
-        }))
-        .unwrap();
-        assert_eq!(
-            request.url().as_str(),
-            "https://shop.example/v2/orders/a%2Fb%20%C3%BC%3F/notes?tag=x%26y&tag=2"
-        );
-        assert_eq!(request.headers()["X-Reason"], "late");
-        assert_eq!(request.headers()[IDEMPOTENCY_KEY], "key");
-        assert_eq!(
-            request.body().unwrap().as_bytes().unwrap(),
-            br#"{"text":"hello"}"#
-        );
-    }
-
-    #[test]
-    fn no_input_leads_to_another_path() {
-        for id in ["..", ".", ""] {
-            let refused = built(&json!({ "id": id })).unwrap_err();
-            assert!(refused.contains("no part of a path"), "{refused}");
-        }
-        assert!(built(&json!({ "id": "1", "reason": "a\nb" })).is_err());
-        assert!(built(&json!({ "id": {"a": 1} })).is_err());
-    }
+        (input, parameter, value)
+    })
 }

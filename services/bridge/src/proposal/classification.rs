@@ -19,10 +19,13 @@ const PAYMENTS: &str = "payment charge transfer capture authorize reauthorize pu
                         checkout deposit donate donation debit credit transaction money fund";
 
 /// Words for operations that have a price but move no money.
-const PRICING: &str = "price pricing plan product coupon quote estimate calculation template";
+const PRICING: &str = "price pricing plan product coupon quote estimate calculation template rate";
 
 /// Words for operations that only look at or annotate a payment.
 const BOOKKEEPING: &str = "get list search find update cancel delete";
+
+/// Words in the name of an object that contains the amount of the whole operation.
+const TOTALS: &str = "amount money total payment";
 
 const LOCATORS: &str = "url uri href link endpoint host hostname domain website webhook";
 
@@ -32,15 +35,16 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
     let objects = objects(&action.input);
     if action.effect == Effect::Read {
         let mut fields = objects.iter().flat_map(|object| &object.fields);
-        if open_world || fields.any(|(name, schemas)| is_locator(name, schemas)) {
+        let has_locator = objects.iter().any(|object| object.has_locator_format)
+            || fields.any(|(name, schemas)| is_locator(name, schemas));
+        if open_world || has_locator {
             action.labels.insert(OPEN_WORLD.to_owned());
         }
         return;
     }
     let name = words(name);
-    let amounts = || objects.iter().flat_map(amounts);
-    let is_payment = if amounts().next().is_some() {
-        let has_currency = amounts().any(|amount| amount.currency.is_some());
+    let is_payment = if objects.iter().any(|object| !amounts(object).is_empty()) {
+        let has_currency = main_amounts(&objects).any(|amount| amount.currency.is_some());
         has_any(&name, PAYING)
             || has_any(&name, PAYMENTS)
             || (has_currency && !has_any(&name, PRICING))
@@ -61,11 +65,11 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
     action.effect = action.effect.max(Effect::Money);
 }
 
-/// An object in the inputs, with every schema that describes each of its fields.
+/// A value in the inputs, with every schema that describes each of its fields.
 struct Object<'a> {
     pointer: String,
-    depth: usize,
     is_in_list: bool,
+    has_locator_format: bool,
     fields: BTreeMap<&'a str, Vec<&'a Value>>,
 }
 
@@ -78,7 +82,7 @@ fn objects(root: &Value) -> Vec<Object<'_>> {
     while let Some((pointer, depth, is_in_list, schemas)) = queue.pop_front() {
         let mut fields: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
         let mut items = Vec::new();
-        for schema in schemas {
+        for &schema in &schemas {
             let properties = schema.get("properties").and_then(Value::as_object);
             for (name, field) in properties.into_iter().flatten() {
                 let described = alternatives(root, field, &mut visits);
@@ -98,8 +102,8 @@ fn objects(root: &Value) -> Vec<Object<'_>> {
         }
         found.push(Object {
             pointer,
-            depth,
             is_in_list,
+            has_locator_format: schemas.into_iter().any(has_locator_format),
             fields,
         });
     }
@@ -126,30 +130,35 @@ fn alternatives<'a>(root: &'a Value, schema: &'a Value, visits: &mut usize) -> V
     found
 }
 
+fn has_locator_format(schema: &Value) -> bool {
+    let format = schema.get("format").and_then(Value::as_str);
+    format.is_some_and(|it| it.starts_with("ur") || it.starts_with("iri") || it == "hostname")
+}
+
 fn is_locator(name: &str, schemas: &[&Value]) -> bool {
-    let has_format = schemas.iter().any(|schema| {
-        let format = schema.get("format").and_then(Value::as_str);
-        format.is_some_and(|it| it.starts_with("ur") || it.starts_with("iri") || it == "hostname")
-    });
     let mut kinds = schemas.iter().flat_map(|schema| types(schema)).peekable();
     let may_be_text = kinds.peek().is_none() || kinds.any(|it| matches!(it, "string" | "array"));
     let last = words(name).pop();
-    has_format || (may_be_text && has_any(last.as_slice(), LOCATORS))
+    may_be_text && has_any(last.as_slice(), LOCATORS)
 }
 
-/// The amount that an action moves, if exactly one field is the evident candidate. A single item
-/// of a list, or one of several amounts, would understate the total.
+/// The amount that an action moves, if exactly one field is the evident candidate. Any other choice
+/// would let a caller show policies a small amount while moving a large one.
 fn total(objects: &[Object<'_>]) -> Option<AmountPointer> {
-    let outermost = objects.iter().find(|it| !amounts(it).is_empty())?.depth;
-    let peers = objects.iter().filter(|object| object.depth == outermost);
-    let mut candidates = peers.flat_map(|object| {
-        let amounts = amounts(object).into_iter();
-        amounts.map(|amount| (object.is_in_list, amount))
-    });
-    match (candidates.next(), candidates.next()) {
-        (Some((false, amount)), None) if amount.currency.is_some() => Some(amount),
-        _ => None,
-    }
+    let mut candidates = main_amounts(objects);
+    let only = candidates.next().filter(|_| candidates.next().is_none());
+    only.filter(|amount| amount.currency.is_some())
+}
+
+/// The amounts at the top of the inputs or their `body`, or in an object there such as `amount`.
+fn main_amounts<'a>(objects: &'a [Object<'_>]) -> impl Iterator<Item = AmountPointer> + 'a {
+    let is_main = |object: &&Object<'_>| {
+        let path = object.pointer.strip_prefix("/body");
+        let path = words(path.unwrap_or(&object.pointer));
+        let names_total = |word| has_any(std::slice::from_ref(word), TOTALS);
+        !object.is_in_list && path.iter().all(names_total)
+    };
+    objects.iter().filter(is_main).flat_map(amounts)
 }
 
 /// The fields of an object that contain an amount. `currency` is absent if the object has none.
@@ -160,8 +169,6 @@ fn amounts(object: &Object<'_>) -> Vec<AmountPointer> {
             "currency" | "currencycode" | "currencyisocode"
         )
     });
-    let parent = words(object.pointer.rsplit('/').next().unwrap_or_default());
-    let is_surcharge = has_any(&parent, "fee tax tip discount shipping");
     let candidates = object.fields.iter().filter_map(|(name, schemas)| {
         let name_words = words(name);
         let is_amount = match name_words.concat().as_str() {
@@ -172,7 +179,7 @@ fn amounts(object: &Object<'_>) -> Vec<AmountPointer> {
         };
         let kinds: Vec<&str> = schemas.iter().flat_map(|schema| types(schema)).collect();
         let is_scalar = ["integer", "number", "string"].map(|kind| kinds.contains(&kind));
-        if is_surcharge || !is_amount || !is_scalar.contains(&true) {
+        if !is_amount || !is_scalar.contains(&true) {
             return None;
         }
         let descriptions = schemas.iter().filter_map(|it| it.get("description"));

@@ -31,21 +31,20 @@ async fn an_answer_says_whether_anything_was_done() {
     let served = served(&api).await;
     let done = json!({ "status": 200, "body": { "done": true } });
     let in_doubt = |code, message| Reply::Error(Failure::in_doubt(code, message));
-    let refused = |code, message| Reply::Error(Failure::permanent(code, message));
     for (action, reply) in [
         ("works", Reply::Output(done)),
         (
             "breaks",
             in_doubt(
                 "API_FAILED",
-                r#"the API answers 500 Internal Server Error: {"error":"the disk is full"}"#,
+                r#"the API responded with 500 Internal Server Error: {"error":"the disk is full"}"#,
             ),
         ),
         (
             "shut",
             Reply::Error(Failure::transient(
                 "API_BUSY",
-                "the API answers 429 Too Many Requests",
+                "the API responded with 429 Too Many Requests",
             )),
         ),
         ("later", Reply::Accepted(json!({}))),
@@ -55,17 +54,21 @@ async fn an_answer_says_whether_anything_was_done() {
                 retryable: false,
                 ..Failure::in_doubt(
                     "OUTPUT_TOO_LARGE",
-                    "the API answers with more than 1000000 bytes",
+                    "the response is larger than 12582912 bytes",
                 )
             }),
         ),
         (
             "moves",
-            refused(
-                "API_REDIRECTS",
-                "the API answers 307 Temporary Redirect: the bridge follows no redirect, so its file has \
-                 to name the address",
-            ),
+            Reply::Error(Failure {
+                retryable: false,
+                ..Failure::in_doubt(
+                    "API_REDIRECTS",
+                    "the API responded with 307 Temporary Redirect to `/works`, which the bridge does \
+                     not follow: correct the URL in the bridge file, or add the status to \
+                     `response.redirects`",
+                )
+            }),
         ),
     ] {
         assert_eq!(served.call(action).await, reply, "{action}");
@@ -82,7 +85,7 @@ async fn a_busy_api_is_asked_again_when_it_said_and_not_if_nobody_waits_so_long(
     let api = Api::new();
     let served = served(&api).await;
     let hurried = served.call_within("busy", Duration::from_secs(2)).await;
-    let busy = Failure::transient("API_BUSY", "the API answers 429 Too Many Requests");
+    let busy = Failure::transient("API_BUSY", "the API responded with 429 Too Many Requests");
     assert_eq!(hurried, Reply::Error(busy));
     assert_eq!(api.asked("busy").len(), 1);
 

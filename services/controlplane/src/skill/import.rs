@@ -1,317 +1,288 @@
-//! `skill import`: a manifest and a bridge file for tools that exist already.
+//! `skill import`: proposes manifests and a bridge file for existing tools.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-};
+mod credentials;
+mod files;
+mod report;
 
-use anyhow::Context as _;
+use std::path::{Path, PathBuf};
+
 use bridge::{
-    file::{BridgeFile, McpServer, Process, Remote, SecretFile, Setting},
-    http, mcp,
-    proposal::{Found, Names, key_of},
+    file::{McpServer, Process, SecretVariable, Setting},
+    http::{self, import::Described},
+    mcp,
+    proposal::{Found, Names, Note, Size, key_of, revise},
 };
 use contracts::{
+    canonical::reading::Reader,
     ids::{ActionName, SkillKey, SkillVersion},
-    manifest::{DeclaredRisk, SkillManifest},
+    manifest::{Optional, SkillManifest},
 };
-use serde_json::json;
+use serde_json::{Map, Value, json};
 use skills::{review, signature::Validity};
 
+use self::{credentials::assignment, files::Files, report::Report};
 use super::{install, signing};
-use crate::{
-    ask::input::InputText,
-    failure::Failure,
-    screen::{Screen, quoted},
-    session::Global,
-    vote::effect,
-};
+use crate::{failure::Failure, session::Global};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// The tools of an MCP server
+    /// Import the tools of an MCP server
     Mcp {
         #[command(flatten)]
-        names: Named,
-        /// The server's address, or the command that starts it, with its arguments
-        #[arg(
-            required = true,
-            value_name = "URL|COMMAND",
-            trailing_var_arg = true,
-            allow_hyphen_values = true
-        )]
-        server: Vec<String>,
+        common: Box<Common>,
+        #[command(flatten)]
+        source: Mcp,
     },
-    /// The operations of an OpenAPI 3 document
+    /// Import the operations of a Swagger 2.0, OpenAPI 3.0 or OpenAPI 3.1 document
     Openapi {
         #[command(flatten)]
-        names: Named,
-        /// The document, in JSON or YAML
-        document: PathBuf,
-        /// Only this operation, by its id or as `GET /orders`; may be repeated
-        #[arg(long, value_name = "OPERATION")]
-        only: Vec<String>,
-        /// The API's address, if it is not the one in the document
-        #[arg(long, value_name = "URL")]
-        url: Option<String>,
+        common: Box<Common>,
+        #[command(flatten)]
+        source: Box<OpenApi>,
     },
 }
 
 #[derive(Debug, clap::Args)]
-pub struct Named {
-    /// The skill's key [default: from the name that the tools have]
+pub struct Common {
+    /// The skill's key [default: from the name of the server or document]
     #[arg(long, value_name = "KEY")]
     key: Option<SkillKey>,
-    /// The skill's version [default: that of the tools, or 1.0.0]
+    /// The skill's version [default: that of the source or 1.0.0, raised if an earlier import differs]
     #[arg(long = "skill-version", value_name = "VERSION", value_parser = super::version)]
     version: Option<SkillVersion>,
-    /// Who signs it
+    /// The publisher that signs the skill
     #[arg(long, default_value = signing::DEVELOPMENT)]
     publisher: String,
-    /// A file with a token for the server; may stand in another directory
-    #[arg(long, value_name = "FILE")]
-    token_file: Option<PathBuf>,
-    /// Allow an address that is not a public one
-    #[arg(long)]
-    private: bool,
-    /// Where both files go [default: here]
+    /// The directory for the files; edits to those of an earlier import are kept [default: .]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Sign the skill with the context's key and install it at once, as it was found
+    /// Sign the skill with the context's key and install it
     #[arg(long)]
     install: bool,
+    #[command(flatten)]
+    credentials: credentials::Args,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Mcp {
+    /// Pass this environment variable of the bridge to the server's process; may be repeated
+    #[arg(long, value_name = "NAME", value_parser = variable_name)]
+    env: Vec<String>,
+    /// How long the server may take to start and list its tools [default: 30]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds())]
+    start_timeout: Option<u64>,
+    /// How long a tool call may take, up to 900
+    #[arg(long, value_name = "SECONDS", value_parser = seconds())]
+    call_timeout: Option<u64>,
+    /// The server's URL, or the command that starts it, with its arguments
+    #[arg(
+        required = true,
+        value_name = "URL|COMMAND",
+        trailing_var_arg = true,
+        allow_hyphen_values = true
+    )]
+    server: Vec<String>,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct OpenApi {
+    /// The document, in JSON or YAML
+    document: PathBuf,
+    /// Import only this operation, by its id or as `GET /orders`; may be repeated
+    #[arg(long, value_name = "OPERATION")]
+    only: Vec<String>,
+    /// The API's base URL, which replaces every server in the document
+    #[arg(long, value_name = "URL")]
+    url: Option<String>,
+    /// Set a variable in the document's server URL; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    server_variable: Vec<(String, String)>,
+    /// A file with the secret for one of the document's security schemes; may be repeated
+    #[arg(long, value_name = "SCHEME=FILE", value_parser = assignment)]
+    credential: Vec<(String, String)>,
+    /// Never send this parameter, such as a token that a credential replaces; may be repeated
+    #[arg(long, value_name = "NAME")]
+    omit_parameter: Vec<String>,
+    /// The directory that referenced files must be in [default: that of the document]
+    #[arg(long, value_name = "DIR")]
+    ref_root: Option<PathBuf>,
 }
 
 pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
-    let (names, name, version, found) = match command {
-        Command::Mcp { names, server } => {
-            // Everything from the first word on belongs to the server, a misspelt option too.
-            if let Some(option) = server.first().filter(|word| word.starts_with('-')) {
-                let what = "is no option of this command, and no server";
-                return Err(Failure::Usage(format!("`{option}` {what}: see `--help`")));
-            }
-            let server = names.server(server);
-            let offered = mcp::import::ask(server, mcp::import::Timeouts::default()).await;
-            let offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
-            (names, offered.name, offered.version, offered.found)
+    let (common, described) = match command {
+        Command::Mcp { common, source } => {
+            let described = of_mcp(&common, source).await?;
+            (common, described)
         }
-        Command::Openapi {
-            names,
-            document,
-            only,
-            url,
-        } => {
-            let text = InputText::file(&document)?.into_lines();
-            let server = url.map(|url| names.remote(url));
-            let described = http::import::read(&text, server, &only);
-            let mut described = described
-                .map_err(|error| Failure::Usage(format!("`{}`: {error}", document.display())))?;
-            names.settle(&mut described.found);
-            (names, described.title, described.version, described.found)
+        Command::Openapi { common, source } => {
+            let described = of_openapi(&common, *source)?;
+            (common, described)
         }
     };
-    let key = match &names.key {
-        Some(key) => key.clone(),
-        None => key_of(&name).map_err(|error| Failure::Usage(error.to_string()))?,
+    let names = common.names(&described)?;
+    let (mut found, mut notes) = (described.found, described.notes);
+    skip_uninstallable(&mut found, &names)?;
+    let files = Files {
+        directory: common.out.as_deref().unwrap_or(Path::new("")),
+        key: &names.key,
     };
-    let own_version = version.parse::<SkillVersion>().ok();
-    let first = "1.0.0".parse().map_err(anyhow::Error::new)?;
-    let version = names.version.clone().or(own_version).unwrap_or(first);
-    let chosen = Names {
-        key,
-        version,
-        publisher: names.publisher.clone(),
-        provenance: signing::DEVELOPMENT.to_owned(),
-    };
-    let (found, manifest, bridge) = reviewed(found, &chosen)?;
-    if found.actions.is_empty() {
-        let reasons = found
-            .left_out
-            .iter()
-            .map(|it| format!("{}: {}", it.name, it.reason));
-        let reasons: Vec<String> = reasons.collect();
+    let previous = files.read()?;
+    let proposal = found.proposal(&names).map_err(anyhow::Error::new)?;
+    let revision = revise(&proposal, &previous, common.version.is_some())
+        .map_err(|error| Failure::Usage(error.to_string()))?;
+    if revision.manifests.is_empty() {
+        let skipped = found.left_out.iter();
+        let reasons = skipped.map(|it| format!("\n{}: {}", it.name, it.reason));
         return Err(Failure::Unsuccessful(format!(
-            "no tool can be an action\n{}",
-            reasons.join("\n")
+            "there is nothing to import{}",
+            reasons.collect::<String>()
         )));
     }
-    let files = write(
-        names.out.as_deref().unwrap_or(Path::new("")),
-        &manifest,
-        &bridge,
-    )?;
-    if names.install {
-        let session = global.session("admin")?;
-        let key = signing::publisher_key(global, &names.publisher)?;
-        let signed = signing::signed(&manifest, &key, Validity::default())?;
-        let digest = signed.artifact.digest.clone();
-        install(&session.api, signed, digest).await?;
+    files.write(&revision, &previous)?;
+    if !revision.kept.is_empty() {
+        let faults = revision.manifests.iter();
+        let faults = faults.flat_map(|manifest| review::complete(manifest).faults);
+        notes.extend(faults.map(|fault| {
+            Note::general(format!(
+                "correct the edit at `{}`: {}",
+                fault.path, fault.message
+            ))
+        }));
     }
-    tell(global, &found, &manifest, &files, names.install);
+    if common.install {
+        let session = global.session("admin")?;
+        for manifest in &revision.manifests {
+            let key = signing::publisher_key(global, &manifest.publisher.id)?;
+            let signed = signing::signed(manifest, &key, Validity::default())?;
+            let digest = signed.artifact.digest.clone();
+            install(&session.api, signed, digest).await?;
+        }
+    }
+    let report = Report {
+        found: &found,
+        revision: &revision,
+        files: &files,
+        notes,
+        installed: common.install,
+    };
+    report.print(global);
     Ok(())
 }
 
-/// Leaves out the actions that could not be installed, so that the others can.
-fn reviewed(
-    mut found: Found,
-    names: &Names,
-) -> Result<(Found, SkillManifest, BridgeFile), Failure> {
-    loop {
-        let proposal = found.proposal(names).map_err(anyhow::Error::new)?;
-        let faults = review::complete(&proposal.manifest).faults;
-        let mut unfit: BTreeMap<ActionName, String> = BTreeMap::new();
-        for fault in &faults {
-            let action = fault.path.strip_prefix("/metadata/actions/");
-            let action = action.and_then(|rest| rest.split('/').next()?.parse().ok());
-            match action {
-                Some(action) => drop(unfit.entry(action).or_insert_with(|| fault.message.clone())),
-                None => {
-                    return Err(Failure::Unsuccessful(format!(
-                        "{}: {}",
-                        fault.path, fault.message
-                    )));
-                }
-            }
-        }
-        if unfit.is_empty() {
-            return Ok((found, proposal.manifest, proposal.bridge));
-        }
-        for (action, reason) in unfit {
-            found.leave_out(&action, reason);
-        }
-    }
-}
-
-struct Files {
-    manifest: PathBuf,
-    bridge: PathBuf,
-}
-
-fn write(out: &Path, manifest: &SkillManifest, bridge: &BridgeFile) -> Result<Files, Failure> {
-    if !out.as_os_str().is_empty() {
-        fs::create_dir_all(out).with_context(|| format!("cannot make `{}`", out.display()))?;
-    }
-    let name = &manifest.skill.key;
-    let files = Files {
-        manifest: out.join(format!("{name}.skill.json")),
-        bridge: out.join(format!("{name}.bridge.json")),
+async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {
+    let words = source.server;
+    let variable = |name: String| {
+        let secret = SecretVariable {
+            variable: name.clone(),
+            prefix: String::new(),
+        };
+        (name, Setting::Variable(secret))
     };
-    let texts = [
-        (&files.manifest, serde_json::to_string_pretty(manifest)),
-        (&files.bridge, serde_json::to_string_pretty(bridge)),
-    ];
-    for (file, text) in texts {
-        let text = text.map_err(anyhow::Error::new)? + "\n";
-        fs::write(file, text).with_context(|| format!("cannot write `{}`", file.display()))?;
+    // Everything from the first word on belongs to the server, including a misspelled option.
+    if let Some(option) = words.first().filter(|word| word.starts_with('-')) {
+        let what = "is no option of this command, and no server";
+        return Err(Failure::Usage(format!("`{option}` {what}: see `--help`")));
     }
-    Ok(files)
+    let server = match words.as_slice() {
+        [url] if url.starts_with("https://") || url.starts_with("http://") => {
+            let configured = common.credentials.access(&[]).configure(url.clone(), &[]);
+            McpServer::Http(configured.map_err(Failure::Usage)?.server)
+        }
+        _ => McpServer::Process(Process {
+            command: words,
+            environment: source.env.into_iter().map(variable).collect(),
+        }),
+    };
+    let timeouts = mcp::import::Timeouts {
+        start_ms: source.start_timeout.map(|seconds| seconds * 1000),
+        call_ms: source.call_timeout.map(|seconds| seconds * 1000),
+    };
+    let offered = mcp::import::ask(server, timeouts).await;
+    let offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
+    Ok(Described {
+        title: offered.name,
+        version: offered.version,
+        found: offered.found,
+        notes: Vec::new(),
+    })
 }
 
-fn tell(global: &Global, found: &Found, manifest: &SkillManifest, files: &Files, installed: bool) {
-    let screen = global.screen();
-    let report = json!({
-        "skillKey": manifest.skill.key,
-        "version": manifest.skill.version,
-        "actions": found.actions.len(),
-        "leftOut": found.left_out,
-        "manifest": files.manifest,
-        "bridge": files.bridge,
-        "installed": installed,
-    });
-    screen.answer(&report, || {
-        let mut lines = vec![actions(screen, found)];
-        for left in &found.left_out {
-            lines.push(format!("{} {}: {}", screen.alert("left out"), left.name, left.reason));
-        }
-        let typed = global.typed();
-        let [manifest_file, bridge_file] =
-            [&files.manifest, &files.bridge].map(|file| quoted(&file.to_string_lossy()));
-        let kind = if matches!(found.tools, bridge::file::Tools::Mcp(_)) { "mcp" } else { "http" };
-        lines.push(String::new());
-        if installed {
-            lines.push(format!("{}@{} is installed.", manifest.skill.key, manifest.skill.version));
-        } else {
-            lines.push(format!(
-                "Look through effects and risks in {manifest_file}: they are what the tools say of \
-                 themselves. Then:\n  {typed} skill sign {manifest_file} --out {manifest_file}\n  {typed} \
-                 skill install {manifest_file}"
-            ));
-        }
-        lines.push(format!("Serve it:\n  {typed} bridge {kind} {bridge_file}"));
-        lines.join("\n")
-    });
+fn seconds() -> clap::builder::RangedU64ValueParser {
+    clap::value_parser!(u64).range(1..=domain::draft::TIMEOUT_MS_MAX / 1000)
 }
 
-fn actions(screen: Screen, found: &Found) -> String {
-    let rows: Vec<_> = found
-        .actions
-        .iter()
-        .map(|(name, action)| {
-            let risk = match action.risk {
-                DeclaredRisk::Low => "low",
-                DeclaredRisk::Medium => "medium",
-                DeclaredRisk::High => "high",
-            };
-            let words = action.description.as_deref().unwrap_or_default();
-            let words: String = words
-                .lines()
-                .next()
-                .unwrap_or_default()
-                .chars()
-                .take(60)
-                .collect();
-            vec![
-                name.to_string(),
-                effect(action.effect).to_owned(),
-                risk.to_owned(),
-                words,
-            ]
+fn variable_name(text: &str) -> Result<String, String> {
+    if text.is_empty() || text.contains('=') {
+        return Err("pass only the name, and set the variable in the environment".to_owned());
+    }
+    Ok(text.to_owned())
+}
+
+fn of_openapi(common: &Common, source: OpenApi) -> Result<Described, Failure> {
+    let options = http::import::Options {
+        only: source.only,
+        url: source.url,
+        server_variables: source.server_variable.into_iter().collect(),
+        omitted_parameters: source.omit_parameter,
+        reference_root: source.ref_root,
+        access: common.credentials.access(&source.credential),
+    };
+    let document = source.document;
+    http::import::read(&document, &options).map_err(|error| {
+        if let http::import::ImportError::Unreadable(reason) = error {
+            return Failure::Usage(reason);
+        }
+        Failure::Usage(format!("`{}`: {error}", document.display()))
+    })
+}
+
+impl Common {
+    fn names(&self, described: &Described) -> Result<Names, Failure> {
+        let key = match &self.key {
+            Some(key) => key.clone(),
+            None => key_of(&described.title).map_err(|error| Failure::Usage(error.to_string()))?,
+        };
+        let own_version = described.version.parse::<SkillVersion>().ok();
+        let first = "1.0.0".parse().map_err(anyhow::Error::new)?;
+        Ok(Names {
+            key,
+            version: self.version.clone().or(own_version).unwrap_or(first),
+            publisher: self.publisher.clone(),
+            provenance: signing::DEVELOPMENT.to_owned(),
         })
-        .collect();
-    screen.table(&["ACTION", "EFFECT", "RISK", "DOES"], &rows)
+    }
 }
 
-impl Named {
-    fn remote(&self, url: String) -> Remote {
-        Remote {
-            url,
-            headers: self.headers(),
-            private: self.private,
-            ..Remote::default()
-        }
+/// Skips the actions that could not be installed, so that the others can. Each is reviewed alone,
+/// because the limits on a whole manifest are met by splitting it.
+fn skip_uninstallable(found: &mut Found, names: &Names) -> Result<(), Failure> {
+    let mut manifest = found.proposal(names).map_err(anyhow::Error::new)?.manifest;
+    manifest.metadata = Optional::Absent;
+    if let Some(fault) = review::complete(&manifest).faults.first() {
+        let message = format!("{}: {}", fault.path, fault.message);
+        return Err(Failure::Unsuccessful(message));
     }
+    let problem = |(name, action): (&ActionName, _)| {
+        let problem = problem(&mut manifest, json!({ name.as_str(): action }))?;
+        Some((name.clone(), problem))
+    };
+    let problems: Vec<_> = found.actions.iter().filter_map(problem).collect();
+    for (name, reason) in problems {
+        found.leave_out(&name, reason);
+    }
+    Ok(())
+}
 
-    fn headers(&self) -> BTreeMap<String, Setting> {
-        let token = self.token_file.iter().map(|file| {
-            // The bridge file may be somewhere else than this command runs.
-            let file = fs::canonicalize(file).unwrap_or_else(|_| file.clone());
-            let secret = SecretFile {
-                file,
-                prefix: "Bearer ".to_owned(),
-            };
-            ("Authorization".to_owned(), Setting::File(secret))
-        });
-        token.collect()
+/// The reason why a manifest with these actions could not be installed.
+fn problem(manifest: &mut SkillManifest, actions: Value) -> Option<String> {
+    if !Size::of(&actions).is_installable() {
+        return Some("its schemas are too large for a manifest".to_owned());
     }
-
-    fn server(&self, words: Vec<String>) -> McpServer {
-        match words.as_slice() {
-            [url] if url.starts_with("https://") || url.starts_with("http://") => {
-                McpServer::Http(self.remote(url.clone()))
-            }
-            _ => McpServer::Process(Process {
-                command: words,
-                environment: BTreeMap::new(),
-            }),
-        }
+    let request = json!({ "manifest": { "metadata": { "actions": actions } } });
+    if let Err(error) = Reader::INPUT.value(request.to_string().as_bytes()) {
+        return Some(error.to_string());
     }
-
-    /// Adds what was typed to the address that a document names.
-    fn settle(&self, found: &mut Found) {
-        if let bridge::file::Tools::Http(api) = &mut found.tools {
-            api.server.headers.extend(self.headers());
-            api.server.private |= self.private;
-        }
-    }
+    manifest.metadata = Optional::Given(Map::from_iter([("actions".to_owned(), actions)]));
+    let fault = review::complete(manifest).faults.into_iter().next();
+    fault.map(|fault| fault.message)
 }

@@ -45,15 +45,19 @@ fn explained(schema: &Value, input: &Value, fault: Fault) -> Vec<Finding> {
         }
         // An optional member may be null or valid. If it is neither, only the faults of its value
         // are reported.
-        ("anyOf", Some(described), Some(found)) => {
-            let alone = with_definitions(described, schema);
-            let within = faults(&alone, found).into_iter();
-            within
-                .map(|found| Finding {
-                    path: format!("{}{}", fault.path, found.path),
-                    ..found
-                })
-                .collect()
+        ("anyOf", Some(described), Some(found)) => within(described, schema, found, &fault.path),
+        ("oneOf", Some(described), Some(found)) if !variants(described).is_empty() => {
+            let variants = variants(described);
+            let mut present = variants.iter().filter(|(tag, _)| found.get(tag).is_some());
+            if let (Some((_, variant)), None) = (present.next(), present.next()) {
+                return within(variant, schema, found, &fault.path);
+            }
+            let tags: Vec<_> = variants.iter().map(|(tag, _)| *tag).collect();
+            let message = format!(
+                "expected an object with exactly one of the fields `{}`",
+                tags.join("`, `")
+            );
+            vec![finding(fault.path, INVALID_VALUE, message)]
         }
         ("oneOf", Some(described), _) => {
             let choices = described.get("oneOf").and_then(Value::as_array);
@@ -64,6 +68,30 @@ fn explained(schema: &Value, input: &Value, fault: Fault) -> Vec<Finding> {
         ("type", _, _) => vec![finding(fault.path, WRONG_TYPE, fault.message)],
         (_, _, _) => vec![finding(fault.path, INVALID_VALUE, fault.message)],
     }
+}
+
+/// The errors of a value at `path`, according to one part of the schema.
+fn within(part: &Value, whole: &Value, value: &Value, path: &str) -> Vec<Finding> {
+    let findings = faults(&with_definitions(part, whole), value).into_iter();
+    findings
+        .map(|found| Finding {
+            path: format!("{path}{}", found.path),
+            ..found
+        })
+        .collect()
+}
+
+/// The alternatives of a `oneOf` by tag, if each is an object whose only field is its tag.
+fn variants(schema: &Value) -> Vec<(&str, &Value)> {
+    let choices = schema.get("oneOf").and_then(Value::as_array);
+    let variants = choices.into_iter().flatten().map(|choice| {
+        let is_closed = choice.get("additionalProperties")? == false;
+        match choice.get("required")?.as_array()?.as_slice() {
+            [tag] if is_closed => Some((tag.as_str()?, choice)),
+            _ => None,
+        }
+    });
+    variants.collect::<Option<_>>().unwrap_or_default()
 }
 
 /// The texts that a choice accepts. Texts without a description of their own share one choice.

@@ -1,185 +1,361 @@
-//! The schemas of an OpenAPI document, made to stand alone as those of a skill do.
+//! Translates the input schemas of Swagger 2.0, OpenAPI 3.0 and 3.1 to self-contained JSON Schema
+//! 2020-12. Each dialect is recognised by its form, because real documents mix them.
+//!
+//! A translation never rejects what the API accepts. A constraint that cannot be kept is left to
+//! the API and reported in a note.
 
-use std::{cell::RefCell, collections::BTreeMap};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque},
+    rc::Rc,
+};
 
 use serde_json::{Map, Value, json};
 
-/// The deepest nesting of schemas. Deeper ones are hardly meant.
-const DEPTH_MAX: usize = 64;
+use super::{
+    constraints::{self, Patterns},
+    document::Node,
+};
+use crate::proposal::{Size, shortened};
 
-/// A schema that needs what is not in the document.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NotAlone {
-    #[error("it refers to `{0}`, which is not in the document")]
-    Missing(String),
-    #[error("its schemas are nested too deeply")]
-    Deep,
+/// The deepest nesting of subschemas, not counting references. A manifest has at most 64 levels,
+/// and a subschema takes up to four.
+const DEPTH_MAX: usize = 22;
+
+/// The most that the definitions of one action may take: a third of a manifest.
+const DEFINITIONS_VALUES_MAX: usize = 6_000;
+const DEFINITIONS_BYTES_MAX: usize = 300_000;
+
+/// The most schemas that are inspected to list the fields of one object.
+const COMPOSED_MAX: usize = 256;
+
+const SUBSCHEMAS: [&str; 9] = [
+    "additionalProperties",
+    "unevaluatedProperties",
+    "unevaluatedItems",
+    "propertyNames",
+    "contains",
+    "not",
+    "if",
+    "then",
+    "else",
+];
+
+/// Translates each referenced schema once, however many operations use it.
+#[derive(Default)]
+pub struct Translator<'a> {
+    /// Definition names by target, and by whether binary strings are files there.
+    names: HashMap<(usize, bool), String>,
+    taken: HashSet<String>,
+    sources: HashMap<String, (Node<'a>, bool)>,
+    definitions: HashMap<String, Result<Rc<Definition>, String>>,
+    patterns: Patterns,
 }
 
-/// The document, and the definitions that the present operation has used so far.
-pub struct Components<'a> {
-    document: &'a Value,
-    /// OpenAPI 3.0 has keywords of its own, where 3.1 has those of JSON Schema.
-    is_3_0: bool,
-    used: RefCell<BTreeMap<String, Value>>,
+struct Definition {
+    schema: Value,
+    size: Size,
+    needs: Needs,
 }
 
-impl<'a> Components<'a> {
-    pub fn of(document: &'a Value, is_3_0: bool) -> Self {
-        Self {
-            document,
-            is_3_0,
-            used: RefCell::default(),
+/// The definitions that translated schemas reference, and notes on the constraints they omit.
+#[derive(Default)]
+pub struct Needs {
+    references: BTreeSet<String>,
+    pub notes: BTreeSet<String>,
+}
+
+#[derive(Clone, Copy)]
+struct Context<'c> {
+    has_files: bool,
+    depth: usize,
+    /// The read-only fields of the object that this schema helps to describe.
+    read_only: &'c [&'c str],
+}
+
+impl<'a> Translator<'a> {
+    /// Translates a schema. With `has_files`, binary strings become file inputs.
+    pub fn translate(
+        &mut self,
+        schema: Node<'a>,
+        has_files: bool,
+        needs: &mut Needs,
+    ) -> Result<Value, String> {
+        let context = Context {
+            has_files,
+            depth: 0,
+            read_only: &[],
+        };
+        self.schema(schema, context, needs)
+    }
+
+    /// The referenced definitions, nearest first, up to the size limit. The rest accept any value.
+    pub fn definitions(&mut self, needs: &mut Needs) -> Result<Map<String, Value>, String> {
+        let mut pending: VecDeque<String> = needs.references.iter().cloned().collect();
+        let (mut all, mut size) = (Map::new(), Size::default());
+        while let Some(name) = pending.pop_front() {
+            if all.contains_key(&name) {
+                continue;
+            }
+            let definition = self.definition(&name)?;
+            let total = size + definition.size;
+            if total.values > DEFINITIONS_VALUES_MAX || total.bytes > DEFINITIONS_BYTES_MAX {
+                let note = "the input schema is too large, so only the API validates some parts";
+                needs.notes.insert(note.to_owned());
+                all.insert(name, json!({}));
+                continue;
+            }
+            size = total;
+            pending.extend(definition.needs.references.iter().cloned());
+            needs.notes.extend(definition.needs.notes.iter().cloned());
+            all.insert(name, definition.schema.clone());
         }
+        Ok(all)
     }
 
-    /// Follows the references of a parameter, a body or an answer.
-    pub fn resolved(&self, described: &'a Value) -> Result<&'a Value, NotAlone> {
-        let mut described = described;
-        for _ in 0..DEPTH_MAX {
-            let Some(reference) = described.get("$ref").and_then(Value::as_str) else {
-                return Ok(described);
-            };
-            described = self.at(reference)?;
+    fn definition(&mut self, name: &str) -> Result<Rc<Definition>, String> {
+        if let Some(known) = self.definitions.get(name) {
+            return known.clone();
         }
-        Err(NotAlone::Deep)
+        let source = self.sources.get(name).copied();
+        let (source, has_files) = source.ok_or_else(|| format!("unknown schema `{name}`"))?;
+        let mut needs = Needs::default();
+        let schema = self.translate(source, has_files, &mut needs);
+        let definition = schema.map(|schema| {
+            Rc::new(Definition {
+                size: Size::of(&schema),
+                schema,
+                needs,
+            })
+        });
+        self.definitions.insert(name.to_owned(), definition.clone());
+        definition
     }
 
-    fn at(&self, reference: &str) -> Result<&'a Value, NotAlone> {
-        let missing = || NotAlone::Missing(reference.to_owned());
-        let pointer = reference.strip_prefix('#').ok_or_else(missing)?;
-        self.document.pointer(pointer).ok_or_else(missing)
+    /// The name of the definition for a reference. It needs no escaping in a JSON pointer.
+    fn name(&mut self, reference: &str, target: Node<'a>, has_files: bool) -> String {
+        let name = self.names.entry((target.id(), has_files));
+        let name = name.or_insert_with(|| {
+            let fragment = reference.split_once('#').map(|(_, fragment)| fragment);
+            let last = fragment.and_then(|it| it.rsplit('/').find(|token| !token.is_empty()));
+            let last = last.unwrap_or_else(|| target.file_stem());
+            let base = last.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "_");
+            let mut name = base.clone();
+            let mut number = 1;
+            while !self.taken.insert(name.clone()) {
+                number += 1;
+                name = format!("{base}_{number}");
+            }
+            self.sources.insert(name.clone(), (target, has_files));
+            name
+        });
+        name.clone()
     }
 
-    /// The schema as JSON Schema. What it refers to becomes a definition of its own.
-    pub fn alone(&self, schema: &Value) -> Result<Value, NotAlone> {
-        self.translated(schema, 0)
+    fn schema(
+        &mut self,
+        node: Node<'a>,
+        context: Context<'_>,
+        needs: &mut Needs,
+    ) -> Result<Value, String> {
+        if node.value.is_boolean() {
+            return Ok(node.value.clone());
+        }
+        if context.depth > DEPTH_MAX {
+            let note = "the input schema is too deep, so only the API validates some parts";
+            needs.notes.insert(note.to_owned());
+            return Ok(json!({}));
+        }
+        if context.has_files && is_binary(node) {
+            return Ok(file(node.text("description")));
+        }
+        let mut schema = constraints::translate(node, &mut self.patterns, &mut needs.notes);
+        if let Some(reference) = node.reference() {
+            let name = self.name(reference, node.follow(reference)?, context.has_files);
+            schema.insert("$ref".to_owned(), format!("#/$defs/{name}").into());
+            needs.references.insert(name);
+        }
+        let mut read_only = context.read_only.to_vec();
+        if node.get("required").is_some() || node.get("allOf").is_some() {
+            let is_read_only = |it: &Node| it.is("readOnly");
+            read_only.extend(fields(node).into_iter().filter_map(|(name, field)| {
+                composed(field).iter().any(is_read_only).then_some(name)
+            }));
+        }
+        // A required field that is read-only is required only in responses.
+        let required = node.items("required").filter_map(|it| it.value.as_str());
+        let required: BTreeSet<&str> = required.filter(|it| !read_only.contains(it)).collect();
+        if !required.is_empty() {
+            schema.insert("required".to_owned(), json!(required));
+        }
+        let beside = Context {
+            depth: context.depth + 1,
+            read_only: &read_only,
+            ..context
+        };
+        self.compositions(node, beside, &mut schema, needs)?;
+        let below = Context {
+            read_only: &[],
+            ..beside
+        };
+        self.subschemas(node, below, &mut schema, needs)?;
+        Ok(with_null(node, schema))
     }
 
-    /// Adds the definitions that were used since the last call.
-    pub fn with_definitions(&self, mut schema: Value) -> Value {
-        let mut needed = BTreeMap::new();
-        let used = self.used.borrow();
-        let mut open = references(&schema);
-        while let Some(name) = open.pop() {
-            if let Some(definition) = used.get(&name).filter(|_| !needed.contains_key(&name)) {
-                open.extend(references(definition));
-                needed.insert(name, definition.clone());
+    fn compositions(
+        &mut self,
+        node: Node<'a>,
+        context: Context<'_>,
+        schema: &mut Map<String, Value>,
+        needs: &mut Needs,
+    ) -> Result<(), String> {
+        let mut all = self.list(node, "allOf", context, needs)?;
+        // The alternatives of `oneOf` often overlap, because the API uses a discriminator.
+        for keyword in ["anyOf", "oneOf"] {
+            let alternatives = self.list(node, keyword, context, needs)?;
+            if alternatives.is_empty() {
+                continue;
+            }
+            if schema.contains_key("anyOf") {
+                all.push(json!({ "anyOf": alternatives }));
+            } else {
+                schema.insert("anyOf".to_owned(), alternatives.into());
             }
         }
-        if let (Some(members), false) = (schema.as_object_mut(), needed.is_empty()) {
-            members.insert("$defs".to_owned(), json!(needed));
+        if !all.is_empty() {
+            schema.insert("allOf".to_owned(), all.into());
         }
-        schema
+        Ok(())
     }
 
-    fn translated(&self, schema: &Value, depth: usize) -> Result<Value, NotAlone> {
-        if depth > DEPTH_MAX {
-            return Err(NotAlone::Deep);
+    fn subschemas(
+        &mut self,
+        node: Node<'a>,
+        context: Context<'_>,
+        schema: &mut Map<String, Value>,
+        needs: &mut Needs,
+    ) -> Result<(), String> {
+        let mut tuple = self.list(node, "prefixItems", context, needs)?;
+        tuple.extend(self.list(node, "items", context, needs)?);
+        if !tuple.is_empty() {
+            schema.insert("prefixItems".to_owned(), tuple.into());
         }
-        match schema {
-            Value::Object(members) => {
-                if let Some(reference) = members.get("$ref").and_then(Value::as_str) {
-                    return self.defined(reference, depth);
-                }
-                let mut translated = Map::new();
-                for (name, value) in members {
-                    // Examples may look like schemas, and say nothing that is checked.
-                    if matches!(
-                        name.as_str(),
-                        "example" | "examples" | "xml" | "externalDocs"
-                    ) {
-                        continue;
-                    }
-                    let is_literal = matches!(name.as_str(), "enum" | "const" | "default");
-                    let value = if is_literal {
-                        value.clone()
-                    } else {
-                        self.translated(value, depth + 1)?
-                    };
-                    translated.insert(name.clone(), value);
-                }
-                if self.is_3_0 {
-                    of_3_0(&mut translated);
-                }
-                Ok(Value::Object(translated))
-            }
-            Value::Array(items) => {
-                let items = items.iter().map(|item| self.translated(item, depth + 1));
-                Ok(Value::Array(items.collect::<Result<_, _>>()?))
-            }
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-                Ok(schema.clone())
+        let is_old_tuple = node.get("items").is_some_and(|it| it.value.is_array());
+        let rest = ["items", "additionalItems"].get(usize::from(is_old_tuple));
+        let single = SUBSCHEMAS.iter().map(|keyword| (keyword, *keyword));
+        for (from, to) in rest.map(|from| (from, "items")).into_iter().chain(single) {
+            if let Some(subschema) = node.get(from) {
+                schema.insert(to.to_owned(), self.schema(subschema, context, needs)?);
             }
         }
+        for (from, to) in [
+            ("properties", "properties"),
+            ("patternProperties", "patternProperties"),
+            ("dependentSchemas", "dependentSchemas"),
+            ("dependencies", "dependentSchemas"),
+        ] {
+            let mut named = Map::new();
+            for (name, subschema) in node.section(from)?.into_iter().flat_map(Node::fields) {
+                let subschema = match subschema.value {
+                    names if names.is_array() => json!({ "required": names }),
+                    _ => self.schema(subschema, context, needs)?,
+                };
+                named.insert(name.to_owned(), subschema);
+            }
+            if !named.is_empty() {
+                schema.insert(to.to_owned(), named.into());
+            }
+        }
+        Ok(())
     }
 
-    /// A reference to a definition, which is added where it is met first.
-    fn defined(&self, reference: &str, depth: usize) -> Result<Value, NotAlone> {
-        let name = name_of(reference);
-        let is_known = self.used.borrow().contains_key(&name);
-        if !is_known {
-            // A schema may refer to itself, so its name is known before its content.
-            self.used
-                .borrow_mut()
-                .insert(name.clone(), Value::Bool(true));
-            let definition = self.translated(self.at(reference)?, depth + 1)?;
-            self.used.borrow_mut().insert(name.clone(), definition);
-        }
-        Ok(json!({ "$ref": format!("#/$defs/{name}") }))
+    fn list(
+        &mut self,
+        node: Node<'a>,
+        keyword: &str,
+        context: Context<'_>,
+        needs: &mut Needs,
+    ) -> Result<Vec<Value>, String> {
+        let parts = node.items(keyword);
+        parts.map(|it| self.schema(it, context, needs)).collect()
     }
 }
 
-/// A name for a definition that needs no escapes in a pointer.
-fn name_of(reference: &str) -> String {
-    let path = reference.trim_start_matches("#/components/schemas/");
-    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
-    path.chars()
-        .map(|c| if allowed(c) { c } else { '_' })
-        .collect()
-}
-
-/// The names of the definitions that a schema refers to.
-fn references(schema: &Value) -> Vec<String> {
-    match schema {
-        Value::Object(members) => {
-            let own = members.get("$ref").and_then(Value::as_str);
-            let own = own
-                .and_then(|it| it.strip_prefix("#/$defs/"))
-                .map(str::to_owned);
-            own.into_iter()
-                .chain(members.values().flat_map(references))
-                .collect()
-        }
-        Value::Array(items) => items.iter().flat_map(references).collect(),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
+/// Adds null to a schema that is marked as nullable.
+pub fn with_null(node: Node<'_>, mut schema: Map<String, Value>) -> Value {
+    if !node.is("nullable") && !node.is("x-nullable") {
+        return schema.into();
     }
+    let opaque = ["$ref", "allOf", "anyOf", "not", "const"];
+    if opaque.iter().any(|keyword| schema.contains_key(*keyword)) {
+        return json!({ "anyOf": [schema, { "type": "null" }] });
+    }
+    for (keyword, null) in [("type", json!("null")), ("enum", Value::Null)] {
+        if let Some(allowed) = schema.get_mut(keyword) {
+            let list = allowed.as_array().cloned();
+            let mut list = list.unwrap_or_else(|| vec![allowed.take()]);
+            if !list.contains(&null) {
+                list.push(null);
+            }
+            *allowed = list.into();
+        }
+    }
+    schema.into()
 }
 
-/// Replaces the keywords of OpenAPI 3.0 that JSON Schema has in another form.
-fn of_3_0(schema: &mut Map<String, Value>) {
-    if schema.remove("nullable") == Some(Value::Bool(true)) {
-        if let Some(Value::String(kind)) = schema.get("type").cloned() {
-            schema.insert("type".to_owned(), json!([kind, "null"]));
-        }
-        if let Some(Value::Array(allowed)) = schema.get_mut("enum")
-            && !allowed.contains(&Value::Null)
+/// A schema and the schemas that it references or is composed of.
+pub fn composed(schema: Node<'_>) -> Vec<Node<'_>> {
+    let mut found = vec![schema];
+    let mut next = 0;
+    while let Some(node) = found.get(next).copied().filter(|_| next < COMPOSED_MAX) {
+        next += 1;
+        let target = node.reference().and_then(|it| node.follow(it).ok());
+        let parts = ["allOf", "anyOf", "oneOf"].into_iter();
+        for part in target
+            .into_iter()
+            .chain(parts.flat_map(|it| node.items(it)))
         {
-            allowed.push(Value::Null);
-        }
-    }
-    for (flag, limit) in [
-        ("exclusiveMinimum", "minimum"),
-        ("exclusiveMaximum", "maximum"),
-    ] {
-        match schema.get(flag) {
-            Some(Value::Bool(true)) => {
-                if let Some(value) = schema.remove(limit) {
-                    schema.insert(flag.to_owned(), value);
-                }
+            if found.iter().all(|seen| seen.id() != part.id()) {
+                found.push(part);
             }
-            Some(Value::Bool(false)) => drop(schema.remove(flag)),
-            Some(_) | None => {}
         }
     }
+    found
+}
+
+/// The fields that an object may have.
+pub fn fields(schema: Node<'_>) -> BTreeMap<&str, Node<'_>> {
+    let parts = composed(schema).into_iter().rev();
+    parts.flat_map(|part| part.entries("properties")).collect()
+}
+
+/// Whether a schema describes a file or a list of files.
+pub fn is_file(schema: Node<'_>) -> bool {
+    let parts = composed(schema);
+    let items = parts.iter().filter_map(|part| part.get("items"));
+    let mut all = parts.iter().copied().chain(items.flat_map(composed));
+    all.any(is_binary)
+}
+
+fn is_binary(schema: Node<'_>) -> bool {
+    let encoding = schema.text("contentEncoding");
+    let is_scalar = schema.text("type").is_none_or(|kind| kind == "string");
+    schema.text("type") == Some("file")
+        || (is_scalar && schema.text("format") == Some("binary"))
+        || encoding == Some("binary")
+        || (is_scalar && encoding.is_none() && schema.get("contentMediaType").is_some())
+}
+
+/// The schema of a file input.
+pub fn file(description: Option<&str>) -> Value {
+    let usage = "Pass text as a string, or an object with `text` or `base64`.";
+    let description = description.map_or(usage.to_owned(), |it| {
+        format!("{} {usage}", shortened(it.trim()))
+    });
+    let text = json!({ "type": "string" });
+    json!({
+        "description": description,
+        "type": ["string", "object"],
+        "properties": { "text": text, "base64": text, "filename": text, "contentType": text },
+        "additionalProperties": false,
+    })
 }

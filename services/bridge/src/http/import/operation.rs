@@ -1,0 +1,130 @@
+//! Lists the operations of a document, and names them.
+
+use std::collections::HashSet;
+
+use contracts::{canonical::Digest, ids::ActionName};
+
+use super::document::Node;
+use crate::proposal::{LeftOut, action_name};
+
+const METHODS: [&str; 8] = [
+    "get", "put", "post", "delete", "options", "head", "patch", "trace",
+];
+
+/// The characters of a long name that are kept before its digest, which makes 64 in total.
+const KEPT_CHARS: usize = 55;
+const DIGEST_CHARS: usize = 8;
+
+pub struct Operation<'a> {
+    /// The `operationId`, or a name derived from the method and path.
+    pub id: String,
+    pub method: &'static str,
+    pub path: &'a str,
+    pub root: Node<'a>,
+    pub item: Node<'a>,
+    pub node: Node<'a>,
+}
+
+/// The operations in document order, and the entries that cannot be read.
+pub fn list(root: Node<'_>) -> (Vec<Operation<'_>>, Vec<LeftOut>) {
+    let (mut operations, mut skipped) = (Vec::new(), Vec::new());
+    let mut skip = |name: String, reason: String| skipped.push(LeftOut { name, reason });
+    for (name, _) in root.entries("webhooks") {
+        let reason = "it is a webhook, which the API sends instead of receiving";
+        skip(name.to_owned(), reason.to_owned());
+    }
+    for section in ["paths", "x-ms-paths"] {
+        let paths = match root.get(section).map(Node::resolved) {
+            Some(Ok(paths)) => paths,
+            Some(Err(reason)) => {
+                skip(section.to_owned(), reason);
+                continue;
+            }
+            None => continue,
+        };
+        for (path, own) in paths.fields().filter(|(path, _)| !path.starts_with("x-")) {
+            let item = own.resolved().unwrap_or_else(|reason| {
+                skip(path.to_owned(), reason);
+                own
+            });
+            for method in METHODS {
+                match own.get(method).or(item.get(method)).map(Node::resolved) {
+                    Some(Ok(node)) => operations.push(Operation {
+                        id: match node.text("operationId").filter(|id| !id.is_empty()) {
+                            Some(id) => id.to_owned(),
+                            None => derived_id(method, path),
+                        },
+                        method,
+                        path,
+                        root,
+                        item,
+                        node,
+                    }),
+                    Some(Err(reason)) => skip(route(method, path), reason),
+                    None => {}
+                }
+            }
+        }
+    }
+    (operations, skipped)
+}
+
+/// Assigns each operation a distinct action name. A name that is too long or already taken ends in
+/// a digest of the method and path, so it is the same in every import.
+pub fn names(operations: &[Operation<'_>]) -> Vec<Option<ActionName>> {
+    let mut taken = HashSet::new();
+    let name = |operation: &Operation<'_>| {
+        let plain = action_name(&operation.id).filter(|name| taken.insert(name.clone()));
+        plain.or_else(|| {
+            let start: String = operation.id.chars().take(KEPT_CHARS).collect();
+            let digest = Digest::of(operation.route().as_bytes()).to_string();
+            let name = action_name(&format!("{start}_{}", digest.get(..DIGEST_CHARS)?));
+            name.filter(|name| taken.insert(name.clone()))
+        })
+    };
+    operations.iter().map(name).collect()
+}
+
+impl<'a> Operation<'a> {
+    /// The method and path: `GET /orders`.
+    pub fn route(&self) -> String {
+        route(self.method, self.path)
+    }
+
+    pub fn is_swagger(&self) -> bool {
+        self.root.get("openapi").is_none()
+    }
+
+    /// The parameters of the path and of the operation, which overrides those of the same name.
+    pub fn parameters(&self) -> Result<Vec<Node<'a>>, String> {
+        let mut all: Vec<Node<'a>> = Vec::new();
+        self.item.section("parameters")?;
+        self.node.section("parameters")?;
+        let shared = self.item.items("parameters");
+        for parameter in shared.chain(self.node.items("parameters")) {
+            let parameter = parameter.resolved()?;
+            let key = |it: Node<'a>| (it.text("name"), it.text("in"));
+            all.retain(|other| key(*other) != key(parameter));
+            all.push(parameter);
+        }
+        Ok(all)
+    }
+
+    /// The `consumes` or `produces` list of Swagger 2.0.
+    pub fn media_types(&self, field: &str) -> Vec<&'a str> {
+        let owner = self.node.get(field).map_or(self.root, |_| self.node);
+        let listed = owner.items(field);
+        listed.filter_map(|it| it.value.as_str()).collect()
+    }
+}
+
+fn route(method: &str, path: &str) -> String {
+    format!("{} {path}", method.to_ascii_uppercase())
+}
+
+/// A name for an operation without an id: `get_orders_id` for `GET /orders/{id}`.
+fn derived_id(method: &str, path: &str) -> String {
+    let words = path.split(|c: char| !c.is_ascii_alphanumeric());
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    format!("{method}_{}", words.join("_"))
+}

@@ -1,0 +1,182 @@
+//! The output schema of an operation, and the responses that it accepts.
+//!
+//! The schema is an outline: types, fields, required fields and enumerations, down to the depth that
+//! fits a size limit. In large APIs the complete schema of one response references nearly all
+//! others. The response itself is never shortened.
+
+use std::collections::{BTreeSet, HashMap};
+
+use serde_json::{Map, Value, json};
+
+use super::{
+    constraints::{is_signable, quote_enum, types},
+    document::Node,
+    operation::Operation,
+    schemas::with_null,
+};
+use crate::{
+    file::ResponseFormat,
+    http::media::{self, Media},
+};
+
+/// The deepest level of fields, and the most schemas, that an outline contains.
+const LEVELS_MAX: usize = 5;
+const SCHEMAS_MAX: usize = 150;
+
+/// The deepest nesting of schemas, including references and compositions.
+const NESTING_MAX: usize = 16;
+
+/// The longest enumeration that an outline repeats.
+const ENUM_VALUES_MAX: usize = 20;
+
+/// Outlines by schema, because operations share their responses.
+#[derive(Default)]
+pub struct Outlines(HashMap<usize, Value>);
+
+/// The output schema and response format of an operation.
+pub fn describe(
+    operation: &Operation<'_>,
+    outlines: &mut Outlines,
+    notes: &mut BTreeSet<String>,
+) -> (Value, ResponseFormat) {
+    let mut format = ResponseFormat::default();
+    let mut accepted: Vec<&str> = Vec::new();
+    let mut bodies: Vec<Value> = Vec::new();
+    for (status, response) in operation.node.entries("responses") {
+        if status.starts_with('3') {
+            format.redirects.extend(status.parse::<u16>());
+        } else if !status.starts_with('2') {
+            continue;
+        }
+        let content = match response.resolved() {
+            Ok(response) => content(operation, response),
+            Err(reason) => {
+                notes.insert(format!("the response is not validated: {reason}"));
+                Vec::new()
+            }
+        };
+        let is_json = |media_type: &str| Media::of(media_type) == Media::Json;
+        let json = content.iter().find(|(media_type, _)| is_json(media_type));
+        let body = match json.and_then(|(_, schema)| *schema) {
+            Some(schema) => outlines.of(schema),
+            None => json!({}),
+        };
+        if !bodies.contains(&body) {
+            bodies.push(body);
+        }
+        // Request JSON wherever it is offered, because plans can reference its fields.
+        let offered = json.map_or(content.as_slice(), std::slice::from_ref);
+        for (media_type, _) in offered {
+            if !accepted.contains(media_type) {
+                accepted.push(media_type);
+            }
+        }
+    }
+    format.accept = (!accepted.is_empty()).then(|| accepted.join(", "));
+    let body = match bodies.as_slice() {
+        [body] => body.clone(),
+        _ if bodies.is_empty() || bodies.contains(&json!({})) => json!({}),
+        _ => json!({ "anyOf": bodies }),
+    };
+    let output = json!({
+        "type": "object",
+        "properties": {
+            "status": { "type": "integer" },
+            "headers": { "type": "object", "additionalProperties": { "type": "string" } },
+            "body": body,
+            "bodyEncoding": { "const": "base64" },
+        },
+        "required": ["status", "body"],
+    });
+    (output, format)
+}
+
+/// The media types of a response with their schemas.
+fn content<'a>(operation: &Operation<'a>, response: Node<'a>) -> Vec<(&'a str, Option<Node<'a>>)> {
+    if !operation.is_swagger() {
+        let content = response.entries("content");
+        return content.map(|(name, it)| (name, it.get("schema"))).collect();
+    }
+    let schema = response.get("schema");
+    let mut produced = operation.media_types("produces");
+    if produced.is_empty() && schema.is_some_and(|it| it.text("type") != Some("file")) {
+        produced.push(media::JSON);
+    }
+    produced.into_iter().map(|name| (name, schema)).collect()
+}
+
+impl Outlines {
+    fn of(&mut self, schema: Node<'_>) -> Value {
+        let is_plain_reference = schema.fields().count() == 1;
+        let target = schema.resolved().ok().filter(|_| is_plain_reference);
+        let schema = target.unwrap_or(schema);
+        let outline = self.0.entry(schema.id()).or_insert_with(|| {
+            let fitting = (0..=LEVELS_MAX).map_while(|levels| {
+                // The top-level fields are worth more space than those below them.
+                let mut budget = SCHEMAS_MAX * if levels == 1 { 4 } else { 1 };
+                outline(schema, levels, 0, &mut budget)
+            });
+            fitting.last().unwrap_or_else(|| json!({}))
+        });
+        outline.clone()
+    }
+}
+
+/// The outline down to a number of levels, or `None` if it exceeds the budget.
+fn outline(node: Node<'_>, levels: usize, nesting: usize, budget: &mut usize) -> Option<Value> {
+    *budget = budget.checked_sub(1)?;
+    let mut schema = Map::new();
+    if nesting > NESTING_MAX {
+        return Some(schema.into());
+    }
+    if let Some(reference) = node.reference() {
+        let target = node.follow(reference).ok();
+        if let Some(Value::Object(target)) = match target {
+            Some(target) => Some(outline(target, levels, nesting + 1, budget)?),
+            None => None,
+        } {
+            schema = target;
+        }
+        return Some(with_null(node, schema));
+    }
+    schema.extend(types(node).map(|types| ("type".to_owned(), types)));
+    let values = node.value.get("enum").filter(|values| {
+        let count = values.as_array().map_or(0, Vec::len);
+        (1..=ENUM_VALUES_MAX).contains(&count) && is_signable(values)
+    });
+    schema.extend(values.map(|values| ("enum".to_owned(), values.clone())));
+    quote_enum(&mut schema);
+    for (from, to) in [("allOf", "allOf"), ("anyOf", "anyOf"), ("oneOf", "anyOf")] {
+        let mut parts = Vec::new();
+        for part in node.items(from) {
+            let part = outline(part, levels, nesting + 1, budget)?;
+            if !parts.contains(&part) {
+                parts.push(part);
+            }
+        }
+        if !parts.is_empty() {
+            schema.insert(to.to_owned(), parts.into());
+        }
+    }
+    let is_tuple = node.get("prefixItems").is_some();
+    if let Some(items) = node.get("items").filter(|_| levels > 0 && !is_tuple) {
+        let items = outline(items, levels, nesting + 1, budget)?;
+        schema.insert("items".to_owned(), items);
+    }
+    let mut properties = Map::new();
+    for (name, field) in node.entries("properties").filter(|_| levels > 0) {
+        if !field.resolved().unwrap_or(field).is("writeOnly") {
+            let field = outline(field, levels - 1, nesting + 1, budget)?;
+            properties.insert(name.to_owned(), field);
+        }
+    }
+    if !properties.is_empty() {
+        let required = node.items("required").filter_map(|it| it.value.as_str());
+        let required: BTreeSet<_> = required.filter(|it| properties.contains_key(*it)).collect();
+        if !required.is_empty() {
+            schema.insert("required".to_owned(), json!(required));
+        }
+        schema.insert("properties".to_owned(), properties.into());
+    }
+    Some(with_null(node, schema))
+}

@@ -1,0 +1,48 @@
+//! Media types, grouped by how their content is encoded.
+
+/// The groups, in the order in which the importer prefers them for a request body.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Media {
+    Json,
+    Form,
+    FormData,
+    OtherMultipart,
+    /// Text or bytes that are passed through.
+    Raw,
+}
+
+pub const JSON: &str = "application/json";
+pub const FORM: &str = "application/x-www-form-urlencoded";
+pub const FORM_DATA: &str = "multipart/form-data";
+pub const BYTES: &str = "application/octet-stream";
+
+impl Media {
+    pub fn of(media_type: &str) -> Self {
+        match essence(media_type).as_str() {
+            FORM => Self::Form,
+            FORM_DATA => Self::FormData,
+            other if other.starts_with("multipart/") => Self::OtherMultipart,
+            other if other.ends_with("/json") || other.ends_with("+json") => Self::Json,
+            _ => Self::Raw,
+        }
+    }
+
+    pub const fn is_multipart(self) -> bool {
+        matches!(self, Self::FormData | Self::OtherMultipart)
+    }
+}
+
+/// A media type in lower case, without parameters.
+pub fn essence(media_type: &str) -> String {
+    let essence = media_type.split(';').next().unwrap_or_default();
+    essence.trim().to_ascii_lowercase()
+}
+
+/// The `charset` parameter in lower case.
+pub fn charset(media_type: &str) -> Option<String> {
+    media_type.split(';').skip(1).find_map(|parameter| {
+        let (name, value) = parameter.split_once('=')?;
+        let is_charset = name.trim().eq_ignore_ascii_case("charset");
+        is_charset.then(|| value.trim().trim_matches('"').to_ascii_lowercase())
+    })
+}

@@ -1,0 +1,203 @@
+//! Request bodies: JSON, forms, multipart messages, and raw text or bytes.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
+use contracts::canonical::Digest;
+use serde_json::{Map, Value};
+
+use super::{
+    MEDIA_TYPE,
+    style::{self, Escape},
+};
+use crate::{
+    file::{BodyFormat, Encoding},
+    http::media::{self, Media},
+};
+
+/// Bytes with their media type.
+pub struct Content {
+    pub media_type: String,
+    pub bytes: Vec<u8>,
+}
+
+/// One part of a multipart body.
+struct Part {
+    name: String,
+    filename: Option<String>,
+    media_type: Option<String>,
+    bytes: Vec<u8>,
+}
+
+/// Encodes a body in the requested format. If none is requested, a body with files uses the format
+/// that carries them, and any other body uses the first.
+pub fn encode(
+    formats: &[BodyFormat],
+    requested: Option<&str>,
+    body: &Value,
+) -> Result<Content, String> {
+    let format = match requested.filter(|_| formats.len() > 1) {
+        Some(requested) => {
+            let format = formats.iter().find(|it| it.media_type == requested);
+            let unknown = || format!("`{MEDIA_TYPE}`: the operation does not accept `{requested}`");
+            Some(format.ok_or_else(unknown)?)
+        }
+        None => formats
+            .iter()
+            .find(|format| format.files.iter().any(|name| body.get(name).is_some()))
+            .or(formats.first()),
+    };
+    let media_type = format.map_or(media::JSON, |format| &format.media_type);
+    let content = |text: String| Content {
+        media_type: media_type.to_owned(),
+        bytes: text.into_bytes(),
+    };
+    match (format, Media::of(media_type), body) {
+        (None, _, _) | (_, Media::Json, _) => Ok(content(style::json(body))),
+        (Some(format), Media::Form, Value::Object(fields)) => Ok(content(form(format, fields))),
+        (_, Media::Form, Value::String(encoded)) => Ok(content(encoded.clone())),
+        (Some(format), Media::FormData | Media::OtherMultipart, Value::Object(fields)) => {
+            multipart(format, fields)
+        }
+        (_, Media::Raw, _) => file("body", body, Some(media_type)),
+        (_, Media::Form | Media::FormData | Media::OtherMultipart, _) => Err(format!(
+            "`body` must be an object to be sent as `{media_type}`"
+        )),
+    }
+}
+
+fn form(format: &BodyFormat, fields: &Map<String, Value>) -> String {
+    let default = Encoding::default();
+    let pairs = fields.iter().flat_map(|(name, value)| {
+        let encoding = format.encoding.get(name).unwrap_or(&default);
+        let escape = Escape::for_query(encoding);
+        if is_json(encoding) || (value.is_object() && !has_style(encoding)) {
+            let json = (!value.is_null()).then(|| style::text(value));
+            style::pairs(name, &json.into(), &default, escape)
+        } else {
+            style::pairs(name, value, encoding, escape)
+        }
+    });
+    style::join_pairs(pairs.collect(), "&")
+}
+
+fn multipart(format: &BodyFormat, fields: &Map<String, Value>) -> Result<Content, String> {
+    let mut parts = Vec::new();
+    for (name, value) in fields {
+        parts.extend(field_parts(format, name, value)?);
+    }
+    // No part can contain a digest of all parts, and a repeated request is identical.
+    let digests = parts.iter().map(|part| Digest::of(&part.bytes).to_string());
+    let boundary = Digest::of(digests.collect::<String>().as_bytes()).to_string();
+    let mut bytes = Vec::new();
+    for part in parts {
+        let mut head = vec![
+            format!("--{boundary}\r\nContent-Disposition: form-data"),
+            format!("; name=\"{}\"", quotable(&part.name)),
+        ];
+        let filename = part.filename.as_deref().map(quotable);
+        head.extend(filename.map(|name| format!("; filename=\"{name}\"")));
+        head.extend(part.media_type.map(|it| format!("\r\nContent-Type: {it}")));
+        bytes.extend(head.concat().bytes());
+        bytes.extend(b"\r\n\r\n");
+        bytes.extend(part.bytes);
+        bytes.extend(b"\r\n");
+    }
+    bytes.extend(format!("--{boundary}--\r\n").bytes());
+    Ok(Content {
+        media_type: format!(
+            "{}; boundary={boundary}",
+            media::essence(&format.media_type)
+        ),
+        bytes,
+    })
+}
+
+fn field_parts(format: &BodyFormat, name: &str, value: &Value) -> Result<Vec<Part>, String> {
+    let default = Encoding::default();
+    let encoding = format.encoding.get(name).unwrap_or(&default);
+    let declared = encoding.content_type.as_deref();
+    let is_file = format.files.contains(name);
+    if has_style(encoding) && !is_file {
+        let pairs = style::pairs(name, value, encoding, Escape::Nothing).into_iter();
+        let part = |(name, text): (String, String)| Part {
+            name,
+            filename: None,
+            media_type: None,
+            bytes: text.into_bytes(),
+        };
+        return Ok(pairs.map(part).collect());
+    }
+    let items = match value.as_array() {
+        Some(items) if is_file || !is_json(encoding) => items.as_slice(),
+        Some(_) | None => std::slice::from_ref(value),
+    };
+    let part = |item: &Value| {
+        if is_file {
+            let Content { media_type, bytes } = file(name, item, declared)?;
+            let filename = item.get("filename").and_then(Value::as_str);
+            return Ok(Part {
+                name: name.to_owned(),
+                filename: Some(filename.unwrap_or(name).to_owned()),
+                media_type: Some(media_type),
+                bytes,
+            });
+        }
+        let implied = (item.is_object() || item.is_array()).then_some(media::JSON);
+        Ok(Part {
+            name: name.to_owned(),
+            filename: None,
+            media_type: declared.and_then(concrete).or(implied).map(str::to_owned),
+            bytes: style::text(item).into_bytes(),
+        })
+    };
+    let items = items.iter().filter(|item| !item.is_null());
+    items.map(part).collect()
+}
+
+/// The content of a file input: a string, or an object with `text` or `base64`.
+fn file(input: &str, value: &Value, declared: Option<&str>) -> Result<Content, String> {
+    let field = |name: &str| value.get(name).and_then(Value::as_str);
+    let bytes = match (value.as_str().or_else(|| field("text")), field("base64")) {
+        (Some(text), None) => text.as_bytes().to_vec(),
+        (None, Some(encoded)) => STANDARD_NO_PAD
+            .decode(encoded.replace(['\r', '\n'], "").trim_end_matches('='))
+            .map_err(|error| format!("`{input}` contains invalid base64: {error}"))?,
+        (Some(_), Some(_)) | (None, None) => {
+            return Err(format!(
+                "`{input}` must be a string, or an object with either `text` or `base64`"
+            ));
+        }
+    };
+    let media_type = field("contentType").or_else(|| declared.and_then(concrete));
+    let media_type = media_type.unwrap_or(media::BYTES);
+    if media_type.contains(char::is_control) {
+        return Err(format!(
+            "`{input}` has a control character in its `contentType`"
+        ));
+    }
+    Ok(Content {
+        media_type: media_type.to_owned(),
+        bytes,
+    })
+}
+
+/// The first of a list of media types that is not a range such as `image/*`.
+fn concrete(media_types: &str) -> Option<&str> {
+    let mut listed = media_types.split(',').map(str::trim);
+    listed.find(|it| !it.contains('*') && !it.contains(char::is_control))
+}
+
+/// Escapes a name for `Content-Disposition`, as browsers do.
+fn quotable(name: &str) -> String {
+    name.replace('"', "%22")
+        .replace('\r', "%0D")
+        .replace('\n', "%0A")
+}
+
+const fn has_style(encoding: &Encoding) -> bool {
+    encoding.style.is_some() || encoding.explode.is_some() || encoding.allow_reserved
+}
+
+fn is_json(encoding: &Encoding) -> bool {
+    let declared = encoding.content_type.as_deref();
+    !has_style(encoding) && declared.is_some_and(|it| Media::of(it) == Media::Json)
+}

@@ -1,0 +1,187 @@
+//! The parameter styles of OpenAPI, which extend the expansions of RFC 6570.
+
+use contracts::canonical::decimal;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+
+use crate::file::{Encoding, Style};
+
+/// Everything except the unreserved characters of RFC 3986.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
+
+/// The characters that are encoded even with `allowReserved`. They include `&`, `=` and `#`, so
+/// that a value cannot add or cut off parameters.
+const STRUCTURAL: &AsciiSet = &RESERVED
+    .remove(b':')
+    .remove(b'/')
+    .remove(b'?')
+    .remove(b'@')
+    .remove(b'!')
+    .remove(b'$')
+    .remove(b'(')
+    .remove(b')')
+    .remove(b'*')
+    .remove(b',')
+    .remove(b';');
+
+/// How names and values are escaped. The delimiters between them are not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Escape {
+    Reserved,
+    Structural,
+    Nothing,
+}
+
+impl Escape {
+    pub const fn for_query(encoding: &Encoding) -> Self {
+        if encoding.allow_reserved {
+            Self::Structural
+        } else {
+            Self::Reserved
+        }
+    }
+
+    fn apply(self, text: &str) -> String {
+        match self {
+            Self::Reserved => utf8_percent_encode(text, RESERVED).to_string(),
+            Self::Structural => utf8_percent_encode(text, STRUCTURAL).to_string(),
+            Self::Nothing => text.to_owned(),
+        }
+    }
+}
+
+/// Serializes a value as the name-value pairs of a query, a cookie or a form.
+pub fn pairs(
+    name: &str,
+    value: &Value,
+    encoding: &Encoding,
+    escape: Escape,
+) -> Vec<(String, String)> {
+    let style = encoding.style.unwrap_or(Style::Form);
+    let delimiter = match style {
+        Style::DeepObject => {
+            let mut pairs = Vec::new();
+            if !value.is_null() {
+                nested(name, value, escape, &mut pairs);
+            }
+            return pairs;
+        }
+        Style::SpaceDelimited => escape.apply(" "),
+        Style::PipeDelimited => escape.apply("|"),
+        Style::TabDelimited => escape.apply("\t"),
+        Style::Form | Style::Simple | Style::Label | Style::Matrix => ",".to_owned(),
+    };
+    let name = escape.apply(name);
+    let parts = parts(value, escape);
+    if encoding.explode.unwrap_or(style == Style::Form) {
+        let named = |(key, text): Part| (key.unwrap_or_else(|| name.clone()), text);
+        parts.into_iter().map(named).collect()
+    } else if parts.is_empty() {
+        Vec::new()
+    } else {
+        vec![(name, joined(parts, &delimiter, &delimiter))]
+    }
+}
+
+/// Serializes a value for a path or a header. Returns `None` for null and for empty collections.
+pub fn expanded(name: &str, value: &Value, encoding: &Encoding, escape: Escape) -> Option<String> {
+    let parts = parts(value, escape);
+    if parts.is_empty() {
+        return None;
+    }
+    let name = escape.apply(name);
+    let style = encoding.style.unwrap_or(Style::Simple);
+    Some(match (style, encoding.explode.unwrap_or(false)) {
+        (Style::Label, false) => format!(".{}", joined(parts, ",", ",")),
+        (Style::Label, true) => format!(".{}", joined(parts, "=", ".")),
+        (Style::Matrix, false) => format!(";{name}={}", joined(parts, ",", ",")),
+        (Style::Matrix, true) => {
+            let named = |(key, text): Part| (key.or_else(|| Some(name.clone())), text);
+            let parts = parts.into_iter().map(named).collect();
+            format!(";{}", joined(parts, "=", ";"))
+        }
+        (Style::SpaceDelimited | Style::PipeDelimited | Style::TabDelimited, _) => {
+            pairs("", value, encoding, escape).pop()?.1
+        }
+        (Style::Simple | Style::Form | Style::DeepObject, false) => joined(parts, ",", ","),
+        (Style::Simple | Style::Form | Style::DeepObject, true) => joined(parts, "=", ","),
+    })
+}
+
+/// Joins pairs as in a query string.
+pub fn join_pairs(pairs: Vec<(String, String)>, delimiter: &str) -> String {
+    let parts = pairs.into_iter().map(|(name, text)| (Some(name), text));
+    joined(parts.collect(), "=", delimiter)
+}
+
+/// A string as it is, and any other value as JSON.
+pub fn text(value: &Value) -> String {
+    match value.as_str() {
+        Some(text) => decimal::digits(text).unwrap_or(text).to_owned(),
+        None => json(value),
+    }
+}
+
+/// A value as JSON, with every digit of its long decimals.
+pub fn json(value: &Value) -> String {
+    decimal::untag(&value.to_string()).into_owned()
+}
+
+/// An escaped item of an array, or a field of an object with its name.
+type Part = (Option<String>, String);
+
+/// The parts of a value. No style defines objects below the first level, so they become JSON.
+fn parts(value: &Value, escape: Escape) -> Vec<Part> {
+    let whole = |value| vec![(None, escape.apply(&text(value)))];
+    match value {
+        Value::Null => Vec::new(),
+        Value::Array(items) => items
+            .iter()
+            .flat_map(|item| {
+                if item.is_object() {
+                    whole(item)
+                } else {
+                    parts(item, escape)
+                }
+            })
+            .collect(),
+        Value::Object(fields) => fields
+            .iter()
+            .filter(|(_, field)| !field.is_null())
+            .map(|(key, field)| (Some(escape.apply(key)), escape.apply(&text(field))))
+            .collect(),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => whole(value),
+    }
+}
+
+fn joined(parts: Vec<Part>, after_key: &str, delimiter: &str) -> String {
+    let parts = parts.into_iter().map(|(key, text)| match key {
+        Some(key) => format!("{key}{after_key}{text}"),
+        None => text,
+    });
+    parts.collect::<Vec<_>>().join(delimiter)
+}
+
+/// Serializes any depth in bracket notation: `items[0][price]=5`.
+fn nested(name: &str, value: &Value, escape: Escape, pairs: &mut Vec<(String, String)>) {
+    match value {
+        Value::Object(fields) => {
+            for (key, field) in fields {
+                nested(&format!("{name}[{key}]"), field, escape, pairs);
+            }
+        }
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                nested(&format!("{name}[{index}]"), item, escape, pairs);
+            }
+        }
+        Value::Null => pairs.push((escape.apply(name), String::new())),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => {
+            pairs.push((escape.apply(name), escape.apply(&text(value))));
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Reads an HTTP response and converts it to a step's output, with credentials masked.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use contracts::canonical::reading::{Reader, text};
+use reqwest::{
+    Client, Request, StatusCode,
+    header::{CONTENT_TYPE, HeaderMap, HeaderName},
+};
+use serde_json::{Map, Value, json};
+
+use super::media::{self, Media};
+use crate::{OUTPUT_BYTES_MAX, file::HttpAction, remote::Secrets};
+
+/// Headers that are omitted from outputs. They contain credentials or concern only the connection.
+const OMITTED: [&str; 7] = [
+    "set-cookie",
+    "set-cookie2",
+    "authorization",
+    "authentication-info",
+    "connection",
+    "keep-alive",
+    "transfer-encoding",
+];
+
+pub struct Received {
+    pub status: StatusCode,
+    pub headers: HeaderMap,
+    /// `None` if the body is larger than an output may be.
+    pub bytes: Option<Vec<u8>>,
+}
+
+/// Sends a request and reads the response, up to the size limit for outputs.
+pub async fn fetch(client: &Client, request: Request) -> Result<Received, reqwest::Error> {
+    let mut response = client.execute(request).await?;
+    let mut bytes = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        bytes.extend_from_slice(&chunk);
+        if bytes.len() > OUTPUT_BYTES_MAX {
+            break;
+        }
+    }
+    Ok(Received {
+        status: response.status(),
+        headers: std::mem::take(response.headers_mut()),
+        bytes: (bytes.len() <= OUTPUT_BYTES_MAX).then_some(bytes),
+    })
+}
+
+impl Received {
+    pub fn header(&self, name: &HeaderName) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
+    }
+
+    /// The output of the step, or `None` if the body is too large.
+    pub fn output(&self, action: &HttpAction, secrets: &Secrets) -> Option<Value> {
+        let bytes = self.bytes.as_deref()?;
+        let status = self.status.as_u16();
+        let media_type = self.header(&CONTENT_TYPE).unwrap_or_default();
+        let masked = |mut value| {
+            secrets.mask_json(&mut value);
+            value
+        };
+        if action.response.is_none() {
+            let text = String::from_utf8_lossy(bytes).into_owned();
+            let body = masked(parsed(text, media_type.contains("json")));
+            return Some(json!({ "status": status, "body": body }));
+        }
+        let headers = masked(self.header_fields());
+        Some(match decoded(bytes, media_type) {
+            Some(text) => {
+                let body = masked(parsed(text, Media::of(media_type) == Media::Json));
+                json!({ "status": status, "headers": headers, "body": body })
+            }
+            None => json!({
+                "status": status,
+                "headers": headers,
+                "body": STANDARD.encode(secrets.mask_bytes(bytes)),
+                "bodyEncoding": "base64",
+            }),
+        })
+    }
+
+    /// The headers by lower-case name. Repeated headers are joined by commas.
+    fn header_fields(&self) -> Value {
+        let names = self.headers.keys();
+        let names = names.filter(|name| !OMITTED.contains(&name.as_str()));
+        let fields = names.map(|name| {
+            let values = self.headers.get_all(name).iter().map(|value| {
+                let bytes = value.as_bytes();
+                str::from_utf8(bytes).map_or_else(|_| latin1(bytes), str::to_owned)
+            });
+            let values: Vec<String> = values.collect();
+            (name.to_string(), values.join(", ").into())
+        });
+        Value::Object(fields.collect::<Map<_, _>>())
+    }
+}
+
+/// The body as text, or `None` if it is binary or cannot be decoded without loss.
+fn decoded(bytes: &[u8], media_type: &str) -> Option<String> {
+    let essence = media::essence(media_type);
+    let charset = media::charset(media_type);
+    let textual = ["text/", "json", "xml", "yaml", "script", "urlencoded"];
+    let is_text = essence.is_empty()
+        || charset.is_some()
+        || (textual.iter().any(|it| essence.contains(it)) && !essence.contains("openxml"));
+    match charset.as_deref() {
+        _ if bytes.is_empty() => Some(String::new()),
+        _ if !is_text => None,
+        None | Some("utf-8" | "utf8" | "us-ascii") => String::from_utf8(bytes.to_vec()).ok(),
+        Some("iso-8859-1" | "latin1") => Some(latin1(bytes)),
+        Some("utf-16") => text::decoded(bytes).ok().map(Into::into),
+        Some(_) => None,
+    }
+}
+
+fn latin1(bytes: &[u8]) -> String {
+    bytes.iter().copied().map(char::from).collect()
+}
+
+/// Parses a JSON body. JSON that cannot be parsed without loss is kept as text.
+fn parsed(text: String, is_json: bool) -> Value {
+    if text.is_empty() {
+        return Value::Null;
+    }
+    let json = is_json.then(|| Reader::RESULT.value(text.as_bytes()).ok());
+    json.flatten().unwrap_or(Value::String(text))
+}

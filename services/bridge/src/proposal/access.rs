@@ -1,0 +1,269 @@
+//! Converts the credentials given to `skill import` to the server section of a bridge file,
+//! according to the security schemes that the server declares. No secret is read here.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
+
+use crate::file::{Auth, Basic, OAuth, Remote, SecretFile, Setting, Tls};
+
+const AUTHORIZATION: &str = "Authorization";
+
+/// A way in which a server accepts credentials.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Scheme {
+    Bearer,
+    Basic,
+    /// An API key in the header, query parameter or cookie of this name.
+    Header(String),
+    Query(String),
+    Cookie(String),
+    OAuth {
+        token_url: Option<String>,
+        scopes: Vec<String>,
+    },
+    ClientCertificate,
+    /// A description of what the bridge does not support.
+    Unsupported(String),
+}
+
+/// The credentials and connection settings that the user supplied.
+#[derive(Debug, Clone, Default)]
+pub struct Access {
+    /// The secret for the first scheme that takes one. Without such a scheme, a bearer token.
+    pub token_file: Option<PathBuf>,
+    /// Secrets by the name of their scheme, header or query parameter.
+    pub credentials: BTreeMap<String, PathBuf>,
+    pub headers: BTreeMap<String, PathBuf>,
+    pub query: BTreeMap<String, PathBuf>,
+    pub oauth: Option<OAuthClient>,
+    pub tls: Tls,
+    pub private: bool,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct OAuthClient {
+    pub id: String,
+    pub secret_file: Option<PathBuf>,
+    pub refresh_token_file: Option<PathBuf>,
+    /// These replace the token URL and the scopes of the scheme.
+    pub token_url: Option<String>,
+    pub scopes: Vec<String>,
+}
+
+pub struct Configured {
+    pub server: Remote,
+    /// The names of the schemes that have credentials.
+    pub schemes: BTreeSet<String>,
+    pub notes: Vec<String>,
+}
+
+impl Access {
+    /// The settings for a server with these schemes, in order of preference.
+    pub fn configure(
+        &self,
+        url: String,
+        schemes: &[(String, Scheme)],
+    ) -> Result<Configured, String> {
+        let files = |files: &BTreeMap<String, PathBuf>| {
+            let files = files.iter();
+            files
+                .map(|(name, file)| (name.clone(), secret(file, "")))
+                .collect()
+        };
+        let mut configured = Configured {
+            server: Remote {
+                url,
+                headers: files(&self.headers),
+                query: files(&self.query),
+                auth: None,
+                tls: self.tls.clone(),
+                private: self.private,
+            },
+            schemes: BTreeSet::new(),
+            notes: Vec::new(),
+        };
+        for (name, file) in &self.credentials {
+            let Some((_, scheme)) = schemes.iter().find(|(declared, _)| declared == name) else {
+                let names: Vec<&str> = schemes.iter().map(|(name, _)| name.as_str()).collect();
+                return Err(format!(
+                    "unknown security scheme `{name}`; the document declares [{}]",
+                    names.join(", ")
+                ));
+            };
+            configured.add(name, scheme, file)?;
+        }
+        if let Some(file) = &self.token_file {
+            configured.add_token(schemes, file)?;
+        }
+        if let Some(client) = &self.oauth {
+            configured.add_oauth(schemes, client)?;
+        }
+        for (name, scheme) in schemes {
+            if self.supplies(scheme) {
+                configured.schemes.insert(name.clone());
+            }
+        }
+        if configured.schemes.is_empty() {
+            let advice = schemes.iter().map(|(name, scheme)| advice(name, scheme));
+            configured.notes.extend(advice);
+        }
+        Ok(configured)
+    }
+
+    /// Whether a header, query parameter or certificate that was given explicitly satisfies a scheme.
+    fn supplies(&self, scheme: &Scheme) -> bool {
+        let has_header = |name: &str| self.headers.keys().any(|it| it.eq_ignore_ascii_case(name));
+        match scheme {
+            Scheme::Header(name) => has_header(name),
+            Scheme::Query(name) => self.query.contains_key(name),
+            Scheme::Cookie(_) => has_header("Cookie"),
+            Scheme::ClientCertificate => self.tls.certificate_file.is_some(),
+            Scheme::Bearer | Scheme::Basic | Scheme::OAuth { .. } | Scheme::Unsupported(_) => {
+                has_header(AUTHORIZATION)
+            }
+        }
+    }
+}
+
+impl Configured {
+    fn add_token(&mut self, schemes: &[(String, Scheme)], file: &Path) -> Result<(), String> {
+        let usable = schemes.iter().find(|(name, scheme)| {
+            !self.schemes.contains(name)
+                && !matches!(scheme, Scheme::ClientCertificate | Scheme::Unsupported(_))
+        });
+        match usable {
+            // Swagger 2.0 has no other way to declare a bearer token.
+            Some((name, Scheme::Header(header))) if header.eq_ignore_ascii_case(AUTHORIZATION) => {
+                self.notes.push(format!(
+                    "to send the file without the prefix `Bearer`, pass `--credential {name}=FILE`"
+                ));
+                self.add(name, &Scheme::Bearer, file)
+            }
+            Some((name, scheme)) => self.add(name, scheme, file),
+            None => self.set_header(AUTHORIZATION, secret(file, "Bearer ")),
+        }
+    }
+
+    fn add(&mut self, name: &str, scheme: &Scheme, file: &Path) -> Result<(), String> {
+        let how = match scheme {
+            Scheme::Bearer | Scheme::OAuth { .. } => {
+                self.set_header(AUTHORIZATION, secret(file, "Bearer "))?;
+                "as a bearer token".to_owned()
+            }
+            Scheme::Basic => {
+                self.set_auth(Auth::Basic(Basic {
+                    username: secret(file, ""),
+                    password: None,
+                }))?;
+                "as basic authentication, so it must contain `user:password`".to_owned()
+            }
+            Scheme::Header(header) => {
+                self.set_header(header, secret(file, ""))?;
+                format!("in the header `{header}`")
+            }
+            Scheme::Cookie(cookie) => {
+                self.set_header("Cookie", secret(file, &format!("{cookie}=")))?;
+                format!("in the cookie `{cookie}`")
+            }
+            Scheme::Query(parameter) => {
+                let query = &mut self.server.query;
+                query.insert(parameter.clone(), secret(file, ""));
+                format!("in the query parameter `{parameter}`")
+            }
+            Scheme::ClientCertificate | Scheme::Unsupported(_) => return Err(advice(name, scheme)),
+        };
+        let note = format!("`{}` is sent {how} (scheme `{name}`)", file.display());
+        self.notes.push(note);
+        self.schemes.insert(name.to_owned());
+        Ok(())
+    }
+
+    fn add_oauth(
+        &mut self,
+        schemes: &[(String, Scheme)],
+        client: &OAuthClient,
+    ) -> Result<(), String> {
+        let mut token_url = client.token_url.clone();
+        let mut scopes = client.scopes.clone();
+        for (name, scheme) in schemes {
+            if let Scheme::OAuth {
+                token_url: declared,
+                scopes: needed,
+            } = scheme
+            {
+                token_url = token_url.or_else(|| declared.clone());
+                // A refresh token already has its scopes.
+                if scopes.is_empty() && client.refresh_token_file.is_none() {
+                    scopes.clone_from(needed);
+                }
+            }
+            if matches!(scheme, Scheme::OAuth { .. } | Scheme::Bearer) {
+                self.schemes.insert(name.clone());
+            }
+        }
+        let token_url = token_url.ok_or("the OAuth token URL is unknown: pass `--token-url`")?;
+        let note = format!("the OAuth client credentials are sent to `{token_url}`");
+        self.notes.push(note);
+        self.set_auth(Auth::OAuth(OAuth {
+            token_url,
+            client_id: Setting::Text(client.id.clone()),
+            client_secret: client.secret_file.as_ref().map(|file| secret(file, "")),
+            refresh_token_file: client.refresh_token_file.clone(),
+            scopes,
+            parameters: BTreeMap::new(),
+        }))
+    }
+
+    fn set_header(&mut self, name: &str, value: Setting) -> Result<(), String> {
+        self.check_unused(name)?;
+        self.server.headers.insert(name.to_owned(), value);
+        Ok(())
+    }
+
+    fn set_auth(&mut self, auth: Auth) -> Result<(), String> {
+        self.check_unused(AUTHORIZATION)?;
+        self.server.auth = Some(auth);
+        Ok(())
+    }
+
+    fn check_unused(&self, header: &str) -> Result<(), String> {
+        let implied = self.server.auth.as_ref().map(|_| AUTHORIZATION);
+        let used = self.server.headers.keys().map(String::as_str);
+        if used
+            .chain(implied)
+            .any(|it| it.eq_ignore_ascii_case(header))
+        {
+            return Err(format!(
+                "two credentials need the header `{header}`: pass only one of them"
+            ));
+        }
+        Ok(())
+    }
+}
+
+fn advice(name: &str, scheme: &Scheme) -> String {
+    let options = match scheme {
+        Scheme::OAuth { .. } => {
+            "`--client-id` and `--client-secret-file` for OAuth, or `--token-file`".to_owned()
+        }
+        Scheme::ClientCertificate => "`--client-cert-file` and `--client-key-file`".to_owned(),
+        Scheme::Unsupported(what) => {
+            return format!("the security scheme `{name}` is not supported: {what}");
+        }
+        Scheme::Bearer
+        | Scheme::Basic
+        | Scheme::Header(_)
+        | Scheme::Query(_)
+        | Scheme::Cookie(_) => format!("`--credential {name}=FILE`"),
+    };
+    format!("to use the security scheme `{name}`, pass {options}")
+}
+
+fn secret(file: &Path, prefix: &str) -> Setting {
+    Setting::File(SecretFile {
+        file: file.to_owned(),
+        prefix: prefix.to_owned(),
+    })
+}

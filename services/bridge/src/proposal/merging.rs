@@ -1,0 +1,94 @@
+//! Three-way merge and comparison of JSON documents.
+
+use domain::schema::join;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+/// Fields whose parts make sense only together.
+const ATOMIC: [&str; 2] = ["/definition/amount", "/definition/retry"];
+
+/// Fields whose arrays are sets.
+const SETS: [&str; 2] = ["/labels", "/required"];
+
+/// Server settings whose values are never shown, because one may be a literal secret.
+const CONFIDENTIAL: [&str; 4] = ["/headers", "/query", "/auth", "/environment"];
+
+/// A value that differs between two documents. An absent side means that it was added or removed.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Change {
+    pub path: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<Value>,
+}
+
+/// Applies the edits that turned `base` into `edited` to `new`. Where both changed the same value,
+/// the edit wins, unless the value no longer exists.
+pub fn merge(
+    path: &str,
+    base: Option<&Value>,
+    edited: Option<&Value>,
+    new: Option<&Value>,
+) -> Option<Value> {
+    if edited == base {
+        return new.cloned();
+    }
+    if new == base {
+        return edited.cloned();
+    }
+    let is_one_of = |suffixes: &[&str]| suffixes.iter().any(|it| path.ends_with(it));
+    match (edited, new) {
+        (Some(Value::Object(edited)), Some(Value::Object(new))) if !is_one_of(&ATOMIC) => {
+            let fields = names(new, edited).filter_map(|name| {
+                let base = base.and_then(|base| base.get(name));
+                let merged = merge(&join(path, name), base, edited.get(name), new.get(name))?;
+                Some((name.clone(), merged))
+            });
+            Some(fields.collect::<Map<_, _>>().into())
+        }
+        (Some(Value::Array(edited)), Some(Value::Array(new))) if is_one_of(&SETS) => {
+            let base = base.and_then(Value::as_array);
+            let is_old = |item: &Value| base.is_some_and(|base| base.contains(item));
+            let kept = edited.iter().filter(|it| new.contains(it) || !is_old(it));
+            let added = new.iter().filter(|it| !edited.contains(it) && !is_old(it));
+            Some(kept.chain(added).cloned().collect())
+        }
+        (_, None) if !is_one_of(&ATOMIC) => None,
+        _ => edited.cloned(),
+    }
+}
+
+/// Appends the differences between two documents.
+pub fn compare(path: &str, from: Option<&Value>, to: Option<&Value>, changes: &mut Vec<Change>) {
+    match (from, to) {
+        _ if from == to => {}
+        (Some(Value::Object(from)), Some(Value::Object(to))) => {
+            for name in names(from, to) {
+                compare(&join(path, name), from.get(name), to.get(name), changes);
+            }
+        }
+        _ => {
+            let is_secret =
+                path.contains("/server") && CONFIDENTIAL.iter().any(|it| path.contains(it));
+            let shown = |value: &Value| match value {
+                _ if is_secret => "(not shown)".into(),
+                Value::Object(_) if !ATOMIC.iter().any(|it| path.ends_with(it)) => "{…}".into(),
+                _ => value.clone(),
+            };
+            changes.push(Change {
+                path: path.to_owned(),
+                from: from.map(shown),
+                to: to.map(shown),
+            });
+        }
+    }
+}
+
+fn names<'a>(
+    first: &'a Map<String, Value>,
+    second: &'a Map<String, Value>,
+) -> impl Iterator<Item = &'a String> {
+    let others = second.keys().filter(|name| !first.contains_key(*name));
+    first.keys().chain(others)
+}

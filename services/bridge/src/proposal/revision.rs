@@ -1,0 +1,363 @@
+//! Turns a proposal into installable skills, and preserves the edits that a reviewer made to the
+//! files of the previous import.
+
+use std::collections::BTreeMap;
+
+use contracts::{
+    canonical::NotCanonical,
+    ids::{InvalidId, SkillKey, SkillVersion},
+    manifest::SkillManifest,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::{
+    Proposal, artifact_digest, entry_point,
+    merging::{Change, compare, merge},
+    splitting,
+};
+use crate::file::{BridgeFile, BridgedSkill, Tools};
+
+/// The fields of an action that a reviewer is expected to edit.
+const REVIEWED: [&str; 10] = [
+    "effect",
+    "risk",
+    "labels",
+    "amount",
+    "visible",
+    "timeoutMs",
+    "retry",
+    "remembersKeys",
+    "reportsLater",
+    "readsOnly",
+];
+
+/// A skill without its identity, with each action's `definition` and `call` side by side. The
+/// unedited proposal is saved in this form, so that the next import can tell edits from changes in
+/// the source.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Snapshot {
+    settings: Value,
+    actions: Map<String, Value>,
+}
+
+/// The files of the previous import. All are absent in a first import.
+#[derive(Debug, Default)]
+pub struct Previous {
+    /// The manifests by part number.
+    pub manifests: BTreeMap<usize, SkillManifest>,
+    pub bridge: Option<BridgeFile>,
+    pub proposed: Option<Snapshot>,
+}
+
+/// The files to write.
+#[derive(Debug)]
+pub struct Revision {
+    pub manifests: Vec<SkillManifest>,
+    pub bridge: BridgeFile,
+    pub proposed: Snapshot,
+    /// The differences from the previous files.
+    pub changes: Vec<Change>,
+    /// The edits that were preserved, as differences from the proposal.
+    pub kept: Vec<Change>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum RevisionError {
+    #[error("cannot combine the existing files with the new import: {0}")]
+    Shape(#[from] serde_json::Error),
+    #[error("the existing files describe another kind of server: pass `--key` or `--out`")]
+    OtherKind,
+    #[error(transparent)]
+    Name(#[from] InvalidId),
+    #[error(transparent)]
+    Digest(#[from] NotCanonical),
+}
+
+/// The key of a part: `shop`, `shop-part2` and so on.
+pub fn part_key(key: &SkillKey, number: usize) -> String {
+    match number {
+        1 => key.to_string(),
+        _ => format!("{key}-part{number}"),
+    }
+}
+
+/// Merges a proposal with the previous files. Unless `is_version_fixed`, changed manifests get a
+/// version above the previous one, because an installed version cannot change.
+pub fn revise(
+    proposal: &Proposal,
+    previous: &Previous,
+    is_version_fixed: bool,
+) -> Result<Revision, RevisionError> {
+    let key: SkillKey = proposal.manifest.skill.key.parse()?;
+    let new = Snapshot::of(&proposal.manifest, proposal.bridge.skills.first())?;
+    let Edited {
+        actions: edited,
+        settings,
+        parts,
+    } = Edited::of(previous, &new)?;
+    let base = match (&previous.proposed, settings.values().next()) {
+        (_, None) => Snapshot::default(),
+        (Some(proposed), Some(_)) => proposed.clone(),
+        (None, Some(settings)) => Snapshot::unreviewed(settings, &edited),
+    };
+    let [base_actions, edited, new_actions] =
+        [base.actions, edited, new.actions.clone()].map(Value::Object);
+    let actions = merge("", Some(&base_actions), Some(&edited), Some(&new_actions));
+    let actions = actions.unwrap_or_default();
+    let (mut changes, mut kept) = (Vec::new(), Vec::new());
+    if !settings.is_empty() {
+        compare("", Some(&edited), Some(&actions), &mut changes);
+        compare("", Some(&new_actions), Some(&actions), &mut kept);
+    }
+    let definitions = actions.as_object().into_iter().flatten();
+    let definitions =
+        definitions.filter_map(|(name, it)| Some((name.as_str(), it.get("definition")?)));
+    let mut skills = Vec::new();
+    for (number, names) in splitting::assign(definitions, &parts) {
+        let key = part_key(&key, number);
+        let own = settings.get(&number);
+        let mut merged = match own.or_else(|| settings.values().next()) {
+            Some(edited) => merge("", Some(&base.settings), Some(edited), Some(&new.settings)),
+            None => Some(new.settings.clone()),
+        }
+        .unwrap_or_default();
+        if own.is_some() {
+            compare(&key, own, Some(&merged), &mut changes);
+            compare(&key, Some(&new.settings), Some(&merged), &mut kept);
+        } else {
+            // A new part inherits the edited settings, but not another part's playbooks.
+            let playbooks = new.settings.pointer("/manifest/metadata/playbooks");
+            take(&mut merged, "/manifest/metadata", "playbooks");
+            put(&mut merged, "/manifest/metadata", "playbooks", playbooks);
+        }
+        for name in &names {
+            if let Some(old) = parts.get(*name).filter(|old| **old != number) {
+                changes.push(Change {
+                    path: format!("/{name}/part"),
+                    from: Some((*old).into()),
+                    to: Some(number.into()),
+                });
+            }
+        }
+        let skill = assemble(&key.parse()?, proposal, &merged, &actions, &names)?;
+        skills.push((number, skill));
+    }
+    let version = version(&skills, previous, proposal, is_version_fixed)?;
+    let (manifests, bridge) = finish(skills, previous, &version);
+    Ok(Revision {
+        manifests,
+        bridge,
+        proposed: new,
+        changes,
+        kept,
+    })
+}
+
+/// The previous files in the form of a snapshot.
+#[derive(Default)]
+struct Edited {
+    actions: Map<String, Value>,
+    /// The settings of each part, and the part of each action.
+    settings: BTreeMap<usize, Value>,
+    parts: BTreeMap<String, usize>,
+}
+
+impl Edited {
+    fn of(previous: &Previous, new: &Snapshot) -> Result<Self, RevisionError> {
+        let mut edited = Self::default();
+        let entries = previous.bridge.iter().flat_map(|file| &file.skills);
+        for (number, manifest) in &previous.manifests {
+            let own = entries.clone();
+            let own = own.filter(|it| it.key.as_str() == manifest.skill.key);
+            let entry = own.min_by_key(|it| it.version.as_str() != manifest.skill.version);
+            let mut part = Snapshot::of(manifest, entry)?;
+            if entry.is_none() {
+                // Without a bridge file there are no edits to its content.
+                let source = previous.proposed.as_ref().unwrap_or(new);
+                put(
+                    &mut part.settings,
+                    "",
+                    "tools",
+                    source.settings.get("tools"),
+                );
+                for (name, action) in &mut part.actions {
+                    let call = source.actions.get(name).and_then(|it| it.get("call"));
+                    put(action, "", "call", call);
+                }
+            }
+            if kind(&part.settings) != kind(&new.settings) {
+                return Err(RevisionError::OtherKind);
+            }
+            let names = part.actions.keys();
+            edited.parts.extend(names.map(|it| (it.clone(), *number)));
+            edited.actions.extend(part.actions);
+            edited.settings.insert(*number, part.settings);
+        }
+        Ok(edited)
+    }
+}
+
+impl Snapshot {
+    fn of(manifest: &SkillManifest, entry: Option<&BridgedSkill>) -> serde_json::Result<Self> {
+        let tools = serde_json::to_value(entry.map(|entry| &entry.tools))?;
+        let mut settings = json!({ "manifest": serde_json::to_value(manifest)?, "tools": tools });
+        for (parent, field) in [
+            ("/manifest", "signature"),
+            ("/manifest/skill", "key"),
+            ("/manifest/skill", "version"),
+            ("/manifest/skill", "entryPoint"),
+            ("/manifest/artifact", "digest"),
+        ] {
+            take(&mut settings, parent, field);
+        }
+        let definitions = take(&mut settings, "/manifest/metadata", "actions");
+        let tools = kind(&settings);
+        let calls = take(&mut settings, &tools, "actions");
+        let definitions = definitions.as_object().into_iter().flatten();
+        let actions = definitions.map(|(name, definition)| {
+            let mut action = json!({ "definition": definition });
+            put(&mut action, "", "call", calls.get(name));
+            (name.clone(), action)
+        });
+        Ok(Self {
+            actions: actions.collect(),
+            settings,
+        })
+    }
+
+    /// A substitute for a proposal that was not saved. The reviewed fields, the server settings and
+    /// the playbooks then count as edits.
+    fn unreviewed(settings: &Value, actions: &Map<String, Value>) -> Self {
+        let (mut settings, mut actions) = (settings.clone(), actions.clone());
+        let tools = kind(&settings);
+        take(&mut settings, &tools, "server");
+        take(&mut settings, "/manifest/metadata", "playbooks");
+        for action in actions.values_mut() {
+            for field in REVIEWED {
+                take(action, "/definition", field);
+                take(action, "/call", field);
+            }
+        }
+        Self { settings, actions }
+    }
+}
+
+type Skill = (SkillManifest, BridgedSkill);
+
+/// Builds one part from its settings and the named actions.
+fn assemble(
+    key: &SkillKey,
+    proposal: &Proposal,
+    settings: &Value,
+    actions: &Value,
+    names: &[&str],
+) -> Result<Skill, RevisionError> {
+    let side = |side: &str| {
+        let entries = names.iter();
+        let entries =
+            entries.filter_map(|name| Some((*name, actions.get(name)?.get(side)?.clone())));
+        entries.collect::<Value>()
+    };
+    let mut skill = settings.clone();
+    put(&mut skill, &kind(settings), "actions", Some(&side("call")));
+    let tools: Tools = serde_json::from_value(take(&mut skill, "", "tools"))?;
+    let entry = BridgedSkill {
+        key: key.clone(),
+        version: proposal.manifest.skill.version.parse()?,
+        entry_point: entry_point(key),
+        tools,
+    };
+    let mut manifest = take(&mut skill, "", "manifest");
+    let entry_point = format!("nats:{}", entry.entry_point);
+    for (parent, field, value) in [
+        ("/skill", "key", json!(key)),
+        ("/skill", "version", json!(entry.version)),
+        ("/skill", "entryPoint", json!(entry_point)),
+        ("/artifact", "digest", json!(artifact_digest(&entry.tools)?)),
+        ("/metadata", "actions", side("definition")),
+    ] {
+        put(&mut manifest, parent, field, Some(&value));
+    }
+    Ok((serde_json::from_value(manifest)?, entry))
+}
+
+fn version(
+    skills: &[(usize, Skill)],
+    previous: &Previous,
+    proposal: &Proposal,
+    is_fixed: bool,
+) -> Result<SkillVersion, InvalidId> {
+    let proposed = &proposal.manifest.skill.version;
+    let parse = |text: &str| semver::Version::parse(text).ok();
+    let manifests = previous.manifests.values();
+    let last = manifests.filter_map(|it| parse(&it.skill.version)).max();
+    let Some(last) = last.filter(|last| !is_fixed && parse(proposed).as_ref() <= Some(last)) else {
+        return proposed.parse();
+    };
+    let is_unchanged = skills.iter().all(|(number, (manifest, _))| {
+        let old = previous.manifests.get(number);
+        old.is_some_and(|old| has_same_content(old, manifest))
+    });
+    if is_unchanged {
+        return last.to_string().parse();
+    }
+    let patch = last.patch.saturating_add(1);
+    format!("{}.{}.{patch}", last.major, last.minor).parse()
+}
+
+fn has_same_content(one: &SkillManifest, other: &SkillManifest) -> bool {
+    one.metadata == other.metadata
+        && one.artifact == other.artifact
+        && one.publisher == other.publisher
+        && one.compatibility == other.compatibility
+        && one.skill.entry_point == other.skill.entry_point
+}
+
+/// Sets the version, and builds the bridge file.
+fn finish(
+    skills: Vec<(usize, Skill)>,
+    previous: &Previous,
+    version: &SkillVersion,
+) -> (Vec<SkillManifest>, BridgeFile) {
+    let (mut manifests, mut entries) = (Vec::new(), Vec::new());
+    for (number, (mut manifest, mut entry)) in skills {
+        manifest.skill.version = version.to_string();
+        entry.version = version.clone();
+        // An unchanged manifest keeps its signature.
+        let old = previous.manifests.get(&number);
+        let old = old.filter(|old| old.skill == manifest.skill && has_same_content(old, &manifest));
+        manifests.push(old.cloned().unwrap_or(manifest));
+        entries.push(entry);
+    }
+    // Plans may still use an older version of an API. An MCP server has only its current tools.
+    let older = previous.bridge.iter().flat_map(|file| &file.skills);
+    let older = older.filter(|old| {
+        !entries.iter().any(|new| {
+            new.key == old.key && (new.version == old.version || matches!(old.tools, Tools::Mcp(_)))
+        })
+    });
+    let older: Vec<_> = older.cloned().collect();
+    entries.extend(older);
+    (manifests, BridgeFile { skills: entries })
+}
+
+/// The pointer to the section for the kind of server: `/tools/http` or `/tools/mcp`.
+fn kind(settings: &Value) -> String {
+    let tools = settings.get("tools").and_then(Value::as_object);
+    let kind = tools.and_then(|tools| tools.keys().next());
+    format!("/tools/{}", kind.map_or("", String::as_str))
+}
+
+fn take(document: &mut Value, parent: &str, field: &str) -> Value {
+    let parent = document.pointer_mut(parent).and_then(Value::as_object_mut);
+    parent.and_then(|it| it.remove(field)).unwrap_or_default()
+}
+
+fn put(document: &mut Value, parent: &str, field: &str, value: Option<&Value>) {
+    let parent = document.pointer_mut(parent).and_then(Value::as_object_mut);
+    if let (Some(parent), Some(value)) = (parent, value) {
+        parent.insert(field.to_owned(), value.clone());
+    }
+}

@@ -1,0 +1,117 @@
+//! Distributes actions over as many skills as the limits on one manifest require.
+
+use std::{collections::BTreeMap, ops::Add};
+
+use contracts::canonical::reading::Reader;
+use domain::schema::{self, PATTERNS_BYTES_MAX};
+use serde_json::Value;
+
+/// The limits on the actions of one manifest. They leave a twentieth of an installation request
+/// for the rest of the manifest.
+const LIMIT: Size = Size {
+    bytes: edge::http::body::BYTES_MAX / 20 * 19,
+    values: Reader::INPUT.values_max / 20 * 19,
+    pattern_bytes: PATTERNS_BYTES_MAX,
+};
+
+/// How much of each limit a JSON value uses.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Size {
+    pub bytes: usize,
+    pub values: usize,
+    pattern_bytes: usize,
+}
+
+impl Size {
+    pub fn of(value: &Value) -> Self {
+        Self {
+            bytes: value.to_string().len(),
+            values: count(value),
+            pattern_bytes: 0,
+        }
+    }
+
+    /// The size of an action's entry in a manifest, including its compiled patterns.
+    fn of_action(name: &str, definition: &Value) -> Self {
+        let mut room = PATTERNS_BYTES_MAX;
+        let schemas = ["input", "output"].into_iter();
+        for schema in schemas.filter_map(|field| definition.get(field)) {
+            // An invalid schema uses nothing, and the review reports it.
+            if schema.to_string().contains("\"pattern") {
+                let _ = schema::check(schema, &mut room);
+            }
+        }
+        let size = Self::of(definition);
+        Self {
+            bytes: size.bytes + name.len() + r#""":,"#.len(),
+            pattern_bytes: PATTERNS_BYTES_MAX - room,
+            ..size
+        }
+    }
+
+    /// Whether a manifest with actions of this size can be installed.
+    pub const fn is_installable(self) -> bool {
+        self.is_within_tenths(10)
+    }
+
+    const fn is_within_tenths(self, tenths: usize) -> bool {
+        self.bytes * 10 <= LIMIT.bytes * tenths
+            && self.values * 10 <= LIMIT.values * tenths
+            && self.pattern_bytes * 10 <= LIMIT.pattern_bytes * tenths
+    }
+}
+
+impl Add for Size {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            bytes: self.bytes + other.bytes,
+            values: self.values + other.values,
+            pattern_bytes: self.pattern_bytes + other.pattern_bytes,
+        }
+    }
+}
+
+fn count(value: &Value) -> usize {
+    let items = value.as_array().into_iter().flatten();
+    let fields = value.as_object().into_iter().flat_map(|it| it.values());
+    1 + items.chain(fields).map(count).sum::<usize>()
+}
+
+/// Assigns each action to a part, numbered from 1. Plans and policies name an action together with
+/// its skill, so an action stays in its previous part while it fits. New actions fill a part only to
+/// four fifths, which leaves room for later versions and for edits.
+pub fn assign<'a>(
+    definitions: impl Iterator<Item = (&'a str, &'a Value)>,
+    previous: &BTreeMap<String, usize>,
+) -> BTreeMap<usize, Vec<&'a str>> {
+    let mut parts: BTreeMap<usize, (Size, Vec<&str>)> = BTreeMap::new();
+    let mut add = |number: usize, name: &'a str, size: Size, tenths: usize| {
+        let (used, names) = parts.entry(number).or_default();
+        let fits = names.is_empty() || (*used + size).is_within_tenths(tenths);
+        if fits {
+            *used = *used + size;
+            names.push(name);
+        }
+        fits
+    };
+    let mut unplaced = Vec::new();
+    for (name, definition) in definitions {
+        let size = Size::of_action(name, definition);
+        let stays = previous
+            .get(name)
+            .is_some_and(|it| add(*it, name, size, 10));
+        if !stays {
+            unplaced.push((name, size));
+        }
+    }
+    let mut number = 1;
+    for (name, size) in unplaced {
+        while !add(number, name, size, 8) {
+            number += 1;
+        }
+    }
+    let parts = parts.into_iter();
+    parts.map(|(number, (_, names))| (number, names)).collect()
+}

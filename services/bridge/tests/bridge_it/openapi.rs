@@ -1,0 +1,144 @@
+//! Imports small OpenAPI documents, and calls their operations on a server that records requests.
+
+#[path = "openapi/documents.rs"]
+mod documents;
+#[path = "openapi/proposals.rs"]
+mod proposals;
+#[path = "openapi/requests.rs"]
+mod requests;
+#[path = "openapi/responses.rs"]
+mod responses;
+
+use std::{
+    fs,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use axum::{
+    Router,
+    body::Bytes,
+    http::{HeaderMap, Method, Uri},
+    response::IntoResponse as _,
+};
+use bridge::{
+    file::{HttpApi, Tools},
+    http::{
+        Api,
+        import::{self, Described, Options},
+    },
+};
+use contracts::{ids::ActionName, manifest::ActionDefinition};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use worker::Response;
+
+#[derive(Clone)]
+struct Recorded {
+    target: String,
+    headers: HeaderMap,
+    body: Bytes,
+}
+
+/// An imported API on loopback.
+struct Attached {
+    api: Api,
+    described: Described,
+    recorded: Arc<Mutex<Vec<Recorded>>>,
+}
+
+type Responder = fn(&Recorded) -> axum::response::Response;
+
+impl Attached {
+    async fn new(document: &Value) -> Self {
+        Self::with(document, Options::default(), |_| ().into_response()).await
+    }
+
+    async fn with(document: &Value, mut options: Options, respond: Responder) -> Self {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let recorded = Arc::new(Mutex::new(Vec::new()));
+        let log = Arc::clone(&recorded);
+        let record = async move |method: Method, uri: Uri, headers: HeaderMap, body: Bytes| {
+            let target = format!("{method} {uri}");
+            let request = Recorded {
+                target,
+                headers,
+                body,
+            };
+            log.lock().unwrap().push(request.clone());
+            respond(&request)
+        };
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        options.url = Some(format!("http://{}", listener.local_addr().unwrap()));
+        options.access.private = true;
+        tokio::spawn(axum::serve(listener, Router::new().fallback(record)).into_future());
+        let described = imported(&document.to_string(), &options).unwrap();
+        Self {
+            api: Api::new(http(&described).clone()).unwrap(),
+            described,
+            recorded,
+        }
+    }
+
+    /// Calls an action with inputs that its schema accepts.
+    async fn call(&self, name: &str, inputs: Value) -> Response {
+        assert!(accepts(action(&self.described, name), &inputs), "{inputs}");
+        let call = json!({
+            "workspace": "demo", "executionId": "e", "runId": "e:1", "stepId": "s", "skill": "shop",
+            "version": "1.0.0", "action": name, "attempt": 1, "idempotencyKey": "key",
+            "deadline": "2100-01-01T00:00:00Z", "inputs": inputs,
+        });
+        let call = serde_json::from_value(call).unwrap();
+        self.api.call(&call, Duration::from_mins(1)).await
+    }
+
+    /// The request that a call of `run` sends.
+    async fn sent(&self, inputs: Value) -> Recorded {
+        let response = self.call("run", inputs).await;
+        let last = self.recorded.lock().unwrap().pop();
+        last.unwrap_or_else(|| panic!("nothing was sent: {response:?}"))
+    }
+}
+
+/// A document with one operation, `run`.
+fn document(method: &str, path: &str, mut operation: Value) -> Value {
+    operation["operationId"] = json!("run");
+    json!({
+        "openapi": "3.0.3",
+        "info": { "title": "Shop", "version": "1.0.0" },
+        "servers": [{ "url": "https://shop.example" }],
+        "paths": { path: { method: operation } },
+    })
+}
+
+fn with_body(media_type: &str, content: &Value) -> Value {
+    let body = json!({ "requestBody": { "content": { media_type: content } } });
+    document("post", "/things", body)
+}
+
+fn imported(text: &str, options: &Options) -> Result<Described, String> {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("api");
+    fs::write(&file, text).unwrap();
+    import::read(&file, options).map_err(|error| error.to_string())
+}
+
+fn described(document: &Value) -> Described {
+    imported(&document.to_string(), &Options::default()).unwrap()
+}
+
+fn action<'a>(described: &'a Described, name: &str) -> &'a ActionDefinition {
+    &described.found.actions[&name.parse::<ActionName>().unwrap()]
+}
+
+fn http(described: &Described) -> &HttpApi {
+    match &described.found.tools {
+        Tools::Http(api) => api,
+        Tools::Mcp(_) => panic!("a document describes an HTTP API"),
+    }
+}
+
+fn accepts(action: &ActionDefinition, inputs: &Value) -> bool {
+    let faults = domain::schema::faults(&action.input, inputs);
+    faults.unwrap().is_empty()
+}

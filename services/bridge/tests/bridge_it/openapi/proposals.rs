@@ -1,0 +1,226 @@
+//! Proposed effects, splitting, and importing again.
+
+use std::{fs, path::Path};
+
+use contracts::manifest::Effect;
+use serde_json::{Map, Value, json};
+
+use super::{action, described, document};
+use crate::world::{World, type_in};
+
+fn object(properties: &Value) -> Value {
+    json!({ "type": "object", "properties": properties })
+}
+
+fn posting(path: &str, properties: &Value) -> Value {
+    let content = json!({ "application/json": { "schema": object(properties) } });
+    document(
+        "post",
+        path,
+        json!({ "requestBody": { "content": content } }),
+    )
+}
+
+#[test]
+fn payments_and_their_amounts_are_recognised() {
+    let [integer, string] = ["integer", "string"].map(|kind| json!({ "type": kind }));
+    let flat = json!({ "amount": integer, "currency": string });
+    let money = object(&json!({ "value": string, "currency_code": string }));
+    let list = json!({ "type": "array", "items": object(&json!({ "amount": money })) });
+    let minor = json!({ "minor": "/body/amount", "currency": "/body/currency" });
+    let decimal =
+        json!({ "decimal": "/body/amount/value", "currency": "/body/amount/currency_code" });
+    for (path, properties, effect, amount) in [
+        ("/charges", flat.clone(), Effect::Money, minor),
+        (
+            "/capture",
+            json!({ "amount": money }),
+            Effect::Money,
+            decimal,
+        ),
+        ("/refunds", json!({}), Effect::Money, Value::Null),
+        // One item would understate the total.
+        (
+            "/orders",
+            json!({ "units": list }),
+            Effect::Money,
+            Value::Null,
+        ),
+        (
+            "/charges",
+            json!({ "fee": money }),
+            Effect::Money,
+            Value::Null,
+        ),
+        ("/prices", flat, Effect::External, Value::Null),
+        (
+            "/stock",
+            json!({ "amount": integer }),
+            Effect::External,
+            Value::Null,
+        ),
+    ] {
+        let described = described(&posting(path, &properties));
+        let run = action(&described, "run");
+        assert_eq!((run.effect, json!(run.amount)), (effect, amount), "{path}");
+        assert_eq!(run.labels.contains("external"), effect == Effect::Money);
+    }
+}
+
+#[test]
+fn a_read_with_a_url_argument_is_labelled() {
+    for (name, schema, is_labelled) in [
+        ("imageUrl", json!({ "type": "string" }), true),
+        (
+            "target",
+            json!({ "type": "array", "items": { "format": "uri" } }),
+            true,
+        ),
+        ("include_links", json!({ "type": "boolean" }), false),
+        ("curl", json!({ "type": "string" }), false),
+    ] {
+        let parameters =
+            json!({ "parameters": [{ "name": name, "in": "query", "schema": schema }] });
+        let described = described(&document("get", "/", parameters));
+        let labels = &action(&described, "run").labels;
+        assert_eq!(labels.contains("open-world"), is_labelled, "{name}");
+    }
+}
+
+fn import_command(directory: &Path, document: &Value) -> Vec<String> {
+    let file = directory.join("api.json");
+    fs::write(&file, document.to_string()).unwrap();
+    let [file, out] = [&file, directory].map(|path| path.to_str().unwrap());
+    let words = ["skill", "import", "openapi", file, "--out", out];
+    words.map(str::to_owned).into()
+}
+
+fn import(directory: &Path, document: &Value) -> Value {
+    let command = import_command(directory, document);
+    let words: Vec<&str> = command
+        .iter()
+        .map(String::as_str)
+        .chain(["--json"])
+        .collect();
+    let answer = type_in(&words);
+    assert_eq!(answer.code, 0, "{}{}", answer.out, answer.err);
+    serde_json::from_str(&answer.out).unwrap()
+}
+
+fn read(file: &Path) -> Value {
+    serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
+}
+
+fn edit(file: &Path, change: impl FnOnce(&mut Value)) {
+    let mut content = read(file);
+    change(&mut content);
+    fs::write(file, content.to_string()).unwrap();
+}
+
+#[test]
+fn importing_again_keeps_edits_and_reports_changes() {
+    for has_saved_proposal in [true, false] {
+        let directory = tempfile::tempdir().unwrap();
+        let here = directory.path();
+        let [manifest, bridge] = ["skill", "bridge"].map(|it| here.join(format!("shop.{it}.json")));
+        let mut document = posting("/things", &json!({ "size": { "type": "integer" } }));
+        document["paths"]["/unwanted"] = json!({ "delete": {} });
+        document["paths"]["/old"] = json!({ "get": {} });
+        import(here, &document);
+        let repeated = import(here, &document);
+        assert_eq!(repeated["version"], "1.0.0");
+        assert_eq!(repeated["keptEdits"], json!([]));
+        edit(&manifest, |manifest| {
+            let actions = &mut manifest["metadata"]["actions"];
+            actions.as_object_mut().unwrap().remove("delete_unwanted");
+            actions["run"]["risk"] = json!("high");
+            actions["run"]["labels"] = json!(["http", "personal"]);
+            actions["run"]["input"]["properties"]["body"]["properties"]["size"]["maximum"] =
+                json!(9);
+        });
+        edit(&bridge, |bridge| {
+            let api = &mut bridge["skills"][0]["tools"]["http"];
+            api["server"]["headers"] = json!({ "X-Key": "literal-secret" });
+            api["actions"]["run"]["reportsLater"] = json!(true);
+        });
+        if !has_saved_proposal {
+            fs::remove_file(here.join("shop.import.json")).unwrap();
+        }
+        document["paths"].as_object_mut().unwrap().remove("/old");
+        document["paths"]["/things"]["post"]["summary"] = json!("New");
+        let report = import(here, &document);
+
+        let actions = &read(&manifest)["metadata"]["actions"];
+        let run = &actions["run"];
+        let kept = json!([run["risk"], run["labels"], run["description"]]);
+        assert_eq!(kept, json!(["high", ["http", "personal"], "New"]));
+        let size = &run["input"]["properties"]["body"]["properties"]["size"];
+        assert_eq!(size.get("maximum").is_some(), has_saved_proposal);
+        assert_eq!(actions.get("delete_unwanted").is_none(), has_saved_proposal);
+        let skills = &read(&bridge)["skills"];
+        assert_eq!(
+            json!([skills[0]["version"], skills[1]["version"]]),
+            json!(["1.0.1", "1.0.0"])
+        );
+        let api = &skills[0]["tools"]["http"];
+        assert_eq!(api["server"]["headers"]["X-Key"], "literal-secret");
+        assert_eq!(api["actions"]["run"]["reportsLater"], true);
+        let changes = report["changes"].as_array().unwrap();
+        assert!(changes.contains(&json!({ "path": "/run/definition/description", "to": "New" })));
+        assert!(changes.contains(&json!({ "path": "/get_old", "from": "{…}" })));
+        assert!(!report.to_string().contains("literal-secret"));
+        assert!(
+            read(&here.join("shop.skill.json.bak"))
+                .to_string()
+                .contains("maximum")
+        );
+        assert_eq!(import(here, &document)["changes"], json!([]));
+    }
+}
+
+#[test]
+fn an_invalid_bridge_file_is_reported_by_field_and_not_overwritten() {
+    let directory = tempfile::tempdir().unwrap();
+    let document = document("get", "/", json!({}));
+    import(directory.path(), &document);
+    let bridge = directory.path().join("shop.bridge.json");
+    edit(&bridge, |it| {
+        it["skills"][0]["tools"]["http"]["server"]["privat"] = json!(true)
+    });
+    let command = import_command(directory.path(), &document);
+    let answer = type_in(&command.iter().map(String::as_str).collect::<Vec<_>>());
+    assert!(
+        answer.err.contains("/tools/http/server/privat"),
+        "{}",
+        answer.err
+    );
+    assert!(read(&bridge).to_string().contains("privat"));
+}
+
+#[tokio::test]
+async fn a_thousand_operations_are_installed_and_stay_in_their_skills() {
+    let world = World::up().await;
+    let here = world.directory.path();
+    let mut document = document("get", "/", json!({}));
+    let path = |number| (format!("/things/{number}"), json!({ "get": {} }));
+    document["paths"] = (0..1000).map(path).collect::<Map<_, _>>().into();
+    let command = import_command(here, &document);
+    let words: Vec<&str> = command
+        .iter()
+        .map(String::as_str)
+        .chain(["--install"])
+        .collect();
+    let report = world.ask(&words);
+    let skills = report["skills"].as_array().unwrap();
+    assert_eq!(
+        (&report["actions"], &skills[1]["skillKey"]),
+        (&json!(1000), &json!("shop-part2"))
+    );
+    let installed = world.ask(&["skill", "list"]);
+    assert!(installed.to_string().contains("shop-part2"));
+
+    // The new action sorts first, and still moves no other action.
+    document["paths"]["/a"] = json!({ "get": {} });
+    let changes = &import(here, &document)["changes"];
+    assert_eq!(changes, &json!([{ "path": "/get_a", "to": "{…}" }]));
+}

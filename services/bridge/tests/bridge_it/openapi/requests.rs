@@ -1,0 +1,269 @@
+//! Requests follow the document.
+
+use std::fs;
+
+use axum::{http::StatusCode, response::IntoResponse as _};
+use bridge::{http::import::Options, proposal::OAuthClient};
+use serde_json::{Value, json};
+use worker::Reply;
+
+use super::{Attached, action, document, with_body};
+
+/// The expected values are those of the table of style examples in the OpenAPI specification.
+#[tokio::test]
+async fn every_parameter_style_is_serialized_as_specified() {
+    let values = [json!(["blue", "black"]), json!({ "R": 100, "G": 200 })];
+    for (place, style, explode, expected) in [
+        ("path", "simple", false, ["blue,black", "R,100,G,200"]),
+        ("path", "simple", true, ["blue,black", "R=100,G=200"]),
+        ("path", "label", false, [".blue,black", ".R,100,G,200"]),
+        ("path", "label", true, [".blue.black", ".R=100.G=200"]),
+        ("path", "matrix", false, [";c=blue,black", ";c=R,100,G,200"]),
+        ("path", "matrix", true, [";c=blue;c=black", ";R=100;G=200"]),
+        ("query", "form", false, ["?c=blue,black", "?c=R,100,G,200"]),
+        ("query", "form", true, ["?c=blue&c=black", "?R=100&G=200"]),
+        (
+            "query",
+            "spaceDelimited",
+            false,
+            ["?c=blue%20black", "?c=R%20100%20G%20200"],
+        ),
+        (
+            "query",
+            "pipeDelimited",
+            false,
+            ["?c=blue%7Cblack", "?c=R%7C100%7CG%7C200"],
+        ),
+        (
+            "query",
+            "deepObject",
+            true,
+            [
+                "?c%5B0%5D=blue&c%5B1%5D=black",
+                "?c%5BR%5D=100&c%5BG%5D=200",
+            ],
+        ),
+    ] {
+        let parameter = json!({ "name": "c", "in": place, "style": style, "explode": explode });
+        let path = if place == "path" { "/{c}" } else { "/" };
+        let api = Attached::new(&document("get", path, json!({ "parameters": [parameter] }))).await;
+        for (value, expected) in values.iter().zip(expected) {
+            let sent = api.sent(json!({ "c": value })).await;
+            assert_eq!(sent.target, format!("GET /{expected}"), "{style}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn values_cannot_change_the_structure_of_a_request() {
+    let parameters = json!([
+        { "name": "id", "in": "path" },
+        { "name": "id", "in": "query", "allowReserved": true },
+        { "name": "$filter", "in": "query", "content": { "application/json": {} } },
+        { "name": "X-Reason", "in": "header" },
+        { "name": "session", "in": "cookie" },
+    ]);
+    let document = document("post", "/orders/{id}", json!({ "parameters": parameters }));
+    let api = Attached::new(&document).await;
+    let inputs = json!({
+        "id": "a/b ü?", "id_query": "a/b&c=d#", "filter": { "a": 1 }, "X-Reason": [1, 2], "session": "x; y=z",
+    });
+    let sent = api.sent(inputs).await;
+    assert_eq!(
+        sent.target,
+        "POST /orders/a%2Fb%20%C3%BC%3F?%24filter=%7B%22a%22%3A1%7D&id=a/b%26c%3Dd%23"
+    );
+    for (name, value) in [
+        ("x-reason", "1,2"),
+        ("cookie", "session=x%3B%20y%3Dz"),
+        ("content-length", "0"),
+        ("accept", "*/*"),
+        ("idempotency-key", "key"),
+    ] {
+        assert_eq!(sent.headers[name], value);
+    }
+    assert!(sent.headers.contains_key("user-agent"));
+    for inputs in [
+        json!({ "id": ".." }),
+        json!({ "id": "" }),
+        json!({ "id": "1", "X-Reason": "a\r\nb: c" }),
+    ] {
+        let Reply::Error(failure) = api.call("run", inputs).await.reply else {
+            panic!("the inputs were accepted");
+        };
+        assert_eq!(failure.code, "INVALID_INPUT");
+    }
+    assert!(api.recorded.lock().unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn a_form_nests_its_fields_as_the_encoding_specifies() {
+    let content = json!({ "encoding": {
+        "items": { "style": "deepObject" }, "ids": { "explode": false },
+    } });
+    let api = Attached::new(&with_body("application/x-www-form-urlencoded", &content)).await;
+    let body = json!({
+        "amount": 18_446_744_073_709_551_615_u64, "ids": [1, 2], "tags": ["a b", "c"],
+        "items": [{ "price": { "id": "p" } }], "options": { "x": true },
+    });
+    let sent = api.sent(json!({ "body": body })).await;
+    assert_eq!(
+        sent.headers["content-type"],
+        "application/x-www-form-urlencoded"
+    );
+    assert_eq!(
+        sent.body,
+        "amount=18446744073709551615&ids=1,2&tags=a%20b&tags=c&items%5B0%5D%5Bprice%5D%5Bid%5D=p\
+         &options=%7B%22x%22%3Atrue%7D"
+    );
+}
+
+#[tokio::test]
+async fn a_body_with_files_is_sent_as_multipart() {
+    let file = json!({ "type": "string", "format": "binary" });
+    let mut document = with_body(
+        "application/json",
+        &json!({ "schema": { "type": "object" } }),
+    );
+    document["paths"]["/things"]["post"]["requestBody"]["content"]["multipart/form-data"] = json!({
+        "schema": { "properties": { "scans": { "type": "array", "items": file } } },
+        "encoding": { "scans": { "contentType": "image/png" } },
+    });
+    let api = Attached::new(&document).await;
+    let plain = api.sent(json!({ "body": { "meta": 1 } })).await;
+    assert_eq!(plain.body, r#"{"meta":1}"#);
+
+    let scan = json!({ "base64": "/wA=", "filename": "a\"\r\n.png" });
+    let body = json!({ "meta": { "a": 1 }, "scans": [scan] });
+    let sent = api.sent(json!({ "body": body })).await;
+    let content_type = sent.headers["content-type"].to_str().unwrap();
+    let boundary = content_type
+        .strip_prefix("multipart/form-data; boundary=")
+        .unwrap();
+    let start = format!("--{boundary}\r\nContent-Disposition: form-data; name=");
+    let head = format!(
+        "{start}\"meta\"\r\nContent-Type: application/json\r\n\r\n{{\"a\":1}}\r\n\
+         {start}\"scans\"; filename=\"a%22%0D%0A.png\"\r\nContent-Type: image/png\r\n\r\n"
+    );
+    let end = format!("\r\n--{boundary}--\r\n");
+    assert_eq!(
+        sent.body,
+        [head.as_bytes(), b"\xff\0", end.as_bytes()].concat()
+    );
+}
+
+#[tokio::test]
+async fn a_body_has_its_declared_media_type() {
+    for (media_type, body, bytes) in [
+        (
+            "application/merge-patch+json",
+            json!({ "a": null }),
+            &br#"{"a":null}"#[..],
+        ),
+        ("application/xml", json!("<a/>"), b"<a/>"),
+        ("image/png", json!({ "base64": "/wA" }), b"\xff\0"),
+    ] {
+        let api = Attached::new(&with_body(media_type, &json!({}))).await;
+        let sent = api.sent(json!({ "body": body })).await;
+        assert_eq!(sent.headers["content-type"], media_type);
+        assert_eq!(sent.body, bytes);
+    }
+}
+
+#[tokio::test]
+async fn swagger_parameters_become_a_query_and_a_form() {
+    let list = |name: &str, place: &str, format: Value| json!({ "name": name, "in": place, "type": "array", "collectionFormat": format });
+    let api = Attached::new(&json!({
+        "swagger": "2.0",
+        "paths": { "/things": { "post": { "operationId": "run", "parameters": [
+            list("a", "query", Value::Null),
+            list("b", "query", json!("multi")),
+            list("c", "formData", json!("tsv")),
+            { "name": "d", "in": "formData", "type": "integer", "required": true },
+        ] } } },
+    }))
+    .await;
+    let inputs = json!({ "a": [1, 2], "b": [1, 2], "body": { "c": [1, 2], "d": 3 } });
+    let sent = api.sent(inputs).await;
+    assert_eq!(sent.target, "POST /things?a=1,2&b=1&b=2");
+    assert_eq!(sent.body, "c=1%092&d=3");
+    assert_eq!(
+        action(&api.described, "run").input["required"],
+        json!(["body"])
+    );
+}
+
+fn secured(scheme: &Value) -> Value {
+    let mut document = document("get", "/", json!({ "security": [{ "main": ["read"] }] }));
+    let unused = json!({ "type": "http", "scheme": "bearer" });
+    document["components"] = json!({ "securitySchemes": { "unused": unused, "main": scheme } });
+    document
+}
+
+#[tokio::test]
+async fn a_token_is_sent_as_the_security_scheme_specifies() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut options = Options::default();
+    let file = options
+        .access
+        .token_file
+        .insert(directory.path().join("token"));
+    fs::write(file, "user:secret\n").unwrap();
+    let key = |place: &str| json!({ "type": "apiKey", "in": place, "name": "key" });
+    let http = |scheme: &str| json!({ "type": "http", "scheme": scheme });
+    for (scheme, header, expected) in [
+        (key("header"), "key", "user:secret"),
+        (key("cookie"), "cookie", "key=user:secret"),
+        (key("query"), "", "GET /?key=user%3Asecret"),
+        (http("Basic"), "authorization", "Basic dXNlcjpzZWNyZXQ="),
+        (http("bearer"), "authorization", "Bearer user:secret"),
+    ] {
+        let api = Attached::with(&secured(&scheme), options.clone(), |_| ().into_response()).await;
+        let sent = api.sent(json!({})).await;
+        let found = sent.headers.get(header).map(|it| it.to_str().unwrap());
+        assert_eq!(found.unwrap_or(&sent.target), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_rejected_access_token_is_renewed_only_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let secret = directory.path().join("secret");
+    fs::write(&secret, "client-secret").unwrap();
+    let mut options = Options::default();
+    options.access.oauth = Some(OAuthClient {
+        id: "client".to_owned(),
+        secret_file: Some(secret),
+        ..OAuthClient::default()
+    });
+    let flows = json!({ "clientCredentials": { "tokenUrl": "/token" } });
+    let document = secured(&json!({ "type": "oauth2", "flows": flows }));
+    let api = Attached::with(&document, options, |request| {
+        static ISSUED: std::sync::atomic::AtomicU8 = std::sync::atomic::AtomicU8::new(0);
+        if request.target != "POST /token" {
+            return StatusCode::UNAUTHORIZED.into_response();
+        }
+        let number = ISSUED.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        let token = json!({ "access_token": format!("token-{number}"), "token_type": "Bearer" });
+        axum::Json(token).into_response()
+    })
+    .await;
+    let response = api.call("run", json!({})).await;
+    assert!(matches!(response.reply, Reply::Error(failure) if failure.code == "API_REFUSED"));
+    let recorded = api.recorded.lock().unwrap();
+    let targets: Vec<&str> = recorded.iter().map(|it| it.target.as_str()).collect();
+    assert_eq!(targets, ["POST /token", "GET /", "POST /token", "GET /"]);
+    assert!(String::from_utf8_lossy(&recorded[0].body).contains("scope=read"));
+    assert_eq!(recorded[3].headers["authorization"], "Bearer token-1");
+}
+
+#[tokio::test]
+async fn long_decimals_keep_every_digit() {
+    let mut document = with_body("application/json", &json!({}));
+    document["paths"]["/things"]["post"]["parameters"] = json!([{ "name": "rate", "in": "query" }]);
+    let inputs = br#"{"rate": 0.12345678901234567891, "body": [0.12345678901234567891]}"#;
+    let inputs = contracts::canonical::reading::Reader::RESULT.value(inputs);
+    let sent = Attached::new(&document).await.sent(inputs.unwrap()).await;
+    assert_eq!(sent.target, "POST /things?rate=0.12345678901234567891");
+    assert_eq!(sent.body, "[0.12345678901234567891]");
+}

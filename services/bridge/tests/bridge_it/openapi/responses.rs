@@ -1,0 +1,150 @@
+//! A successful call is a success, and its response is preserved.
+
+use std::fs;
+
+use axum::{
+    http::{Response, StatusCode},
+    response::IntoResponse as _,
+};
+use bridge::http::{Api, import::Options};
+use serde_json::{Value, json};
+use worker::Reply;
+
+use super::{Attached, Recorded, document, http};
+
+fn respond(request: &Recorded) -> axum::response::Response {
+    let token = request.headers.get("authorization");
+    let token = token.map_or("", |it| it.to_str().unwrap());
+    let (status, header, body): (u16, _, &[u8]) = match request.target.split_once('/').unwrap().1 {
+        "pdf" => (200, ("content-type", "application/pdf"), b"%PDF\xff"),
+        "latin" => (
+            200,
+            ("content-type", "text/csv; charset=ISO-8859-1"),
+            b"M\xfcller",
+        ),
+        "broken" => (200, ("content-type", "application/json"), b"{\"a\":"),
+        "long" => (
+            200,
+            ("content-type", "application/json"),
+            b"[1851234567890123457]",
+        ),
+        "page" => (200, ("link", "</page?after=7>; rel=\"next\""), b""),
+        "created" => (303, ("location", "/page"), b""),
+        "moved" => (302, ("location", "/latin"), b""),
+        "away" => (302, ("location", "https://other.example/?signature=1"), b""),
+        "loop" => (302, ("location", "/loop"), b""),
+        "echo-text" => (200, ("x-echo", token), token.as_bytes()),
+        "echo-bytes" => (200, ("content-type", "image/png"), token.as_bytes()),
+        "echo-error" => (403, ("x-echo", token), token.as_bytes()),
+        _ => return StatusCode::NOT_FOUND.into_response(),
+    };
+    let response = Response::builder()
+        .status(status)
+        .header(header.0, header.1);
+    let response = response.header("set-cookie", "session=1");
+    response.body(body.to_vec().into()).unwrap()
+}
+
+async fn attached(method: &str, options: Options) -> Attached {
+    Attached::with(&document(method, "/{case}", json!({})), options, respond).await
+}
+
+async fn output(api: &Attached, case: &str) -> Value {
+    let response = api.call("run", json!({ "case": case })).await;
+    assert!(response.keep_invalid_output, "{response:?}");
+    match response.reply {
+        Reply::Output(output) => output,
+        other => panic!("{case}: {other:?}"),
+    }
+}
+
+async fn failure(api: &Attached, case: &str) -> worker::Failure {
+    match api.call("run", json!({ "case": case })).await.reply {
+        Reply::Error(failure) => failure,
+        other => panic!("{case}: {other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn bodies_and_headers_are_preserved() {
+    let api = attached("get", Options::default()).await;
+    for (case, body, encoding) in [
+        ("pdf", json!("JVBERv8="), Some("base64")),
+        ("latin", json!("Müller"), None),
+        ("broken", json!("{\"a\":"), None),
+        ("long", json!([1_851_234_567_890_123_457_u64]), None),
+    ] {
+        let output = output(&api, case).await;
+        assert_eq!(
+            (&output["body"], output["bodyEncoding"].as_str()),
+            (&body, encoding)
+        );
+    }
+    let headers = &output(&api, "page").await["headers"];
+    assert_eq!(headers["link"], "</page?after=7>; rel=\"next\"");
+    assert_eq!(headers.get("set-cookie"), None);
+}
+
+#[tokio::test]
+async fn a_redirect_after_a_write_is_never_reported_as_not_done() {
+    let api = attached("post", Options::default()).await;
+    assert_eq!(
+        output(&api, "created").await["headers"]["location"],
+        "/page"
+    );
+    assert!(failure(&api, "moved").await.may_have_been_done);
+    assert_eq!(api.recorded.lock().unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn a_read_follows_redirects_only_within_the_origin() {
+    let api = attached("get", Options::default()).await;
+    assert_eq!(output(&api, "moved").await["body"], "Müller");
+    for case in ["away", "loop"] {
+        let failure = failure(&api, case).await;
+        assert_eq!(failure.code, "API_REDIRECTS");
+        assert!(!failure.message.contains("signature"));
+    }
+}
+
+#[tokio::test]
+async fn an_action_without_a_response_format_keeps_its_output_shape() {
+    let mut api = attached("post", Options::default()).await;
+    let mut file = http(&api.described).clone();
+    for action in file.actions.values_mut() {
+        action.response = None;
+    }
+    api.api = Api::new(file).unwrap();
+    assert_eq!(
+        output(&api, "page").await,
+        json!({ "status": 200, "body": null })
+    );
+    assert!(failure(&api, "created").await.may_have_been_done);
+    let accept = api.recorded.lock().unwrap()[0].headers["accept"].clone();
+    assert_eq!(accept, "application/json");
+}
+
+#[tokio::test]
+async fn an_echoed_credential_is_masked() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut options = Options::default();
+    let file = options
+        .access
+        .token_file
+        .insert(directory.path().join("token"));
+    fs::write(file, "sample-token-5f1c").unwrap();
+    let api = attached("get", options).await;
+    let text = output(&api, "echo-text").await;
+    assert_eq!(text["body"], "Bearer [REDACTED]");
+    assert_eq!(text["headers"]["x-echo"], "Bearer [REDACTED]");
+    assert_eq!(
+        output(&api, "echo-bytes").await["body"],
+        "QmVhcmVyIFtSRURBQ1RFRF0="
+    );
+    assert!(
+        failure(&api, "echo-error")
+            .await
+            .message
+            .ends_with("Bearer [REDACTED]")
+    );
+}
