@@ -104,7 +104,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     let session = global.session("submitter")?;
     let (api, requests) = (session.api, Arc::new(Requests::default()));
     let agents = Agents {
-        transport: Transport::Stdio(api.clone()),
+        transport: Transport::Stdio(Arc::new(api.clone())),
         console_url: api.page(""),
         wait,
         requests: Arc::clone(&requests),

@@ -199,7 +199,7 @@ impl Request {
             let request = (session, &self.context.id);
             self.requests.add(&self.api, request, id, is_started).await;
         }
-        let followed = self.follow(id, patience, is_started);
+        let followed = Box::pin(self.follow(id, patience, is_started));
         let Some(output) = self.context.ct.run_until_cancelled(followed).await else {
             self.abandon(id, is_started).await;
             return Err(ErrorData::internal_error("the request was cancelled", None));

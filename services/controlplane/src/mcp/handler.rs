@@ -51,7 +51,7 @@ pub struct Agents {
 #[derive(Clone)]
 pub enum Transport {
     /// One session with one identity.
-    Stdio(Api),
+    Stdio(Arc<Api>),
     /// Each request has an [`HttpCaller`].
     Http { stop: CancellationToken },
 }
@@ -67,7 +67,7 @@ pub struct HttpCaller {
 impl Agents {
     fn request(&self, context: RequestContext<RoleServer>) -> Result<Request, ErrorData> {
         let (api, session, wait, server_stop) = match &self.transport {
-            Transport::Stdio(api) => (api.clone(), Some(SessionKey::new(api, "")), None, None),
+            Transport::Stdio(api) => (Api::clone(api), Some(SessionKey::new(api, "")), None, None),
             Transport::Http { stop } => {
                 let parts = context.extensions.get::<axum::http::request::Parts>();
                 let caller = parts.and_then(|parts| parts.extensions.get::<HttpCaller>());

@@ -72,7 +72,7 @@ pub async fn list(request: &Request) -> Result<ListResourcesResult, ErrorData> {
         match list {
             Ok(list) => all.resources.extend(list.resources),
             Err(error) => {
-                drop(unavailable.insert(action.skill_key.to_string(), json!(error.message)))
+                unavailable.insert(action.skill_key.to_string(), json!(error.message));
             }
         }
     }
