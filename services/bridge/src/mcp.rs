@@ -4,6 +4,7 @@
 //! * `endpoint`: how a server is started or reached; `http_client`: credentials and lost sessions over HTTP
 //! * `outcome`: what a response, or its absence, means for the effect
 //! * [`native`]: a result as the server sent it, for agents
+//! * [`numbers`]: long numbers in messages
 //! * [`import`]: the actions that a server's tools could be
 
 mod endpoint;
@@ -11,6 +12,7 @@ mod http_client;
 pub mod import;
 pub mod link;
 pub mod native;
+pub mod numbers;
 mod outcome;
 
 use std::{collections::BTreeMap, time::Duration};

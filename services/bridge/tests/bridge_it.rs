@@ -17,6 +17,8 @@ mod credentials;
 mod http;
 #[path = "bridge_it/mcp.rs"]
 mod mcp;
+#[path = "bridge_it/numbers.rs"]
+mod numbers;
 #[path = "bridge_it/openapi.rs"]
 mod openapi;
 #[path = "bridge_it/remote.rs"]

@@ -16,7 +16,8 @@ pub mod call;
 pub mod catalogue;
 pub mod door;
 pub mod handler;
-pub mod plans;
+pub mod numbers;
+mod plans;
 pub mod requests;
 pub mod resources;
 pub mod result;
@@ -109,12 +110,15 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         wait,
         requests: Arc::clone(&requests),
     };
-    let served = Box::pin(agents.serve(rmcp::transport::stdio())).await;
+    let (transport, writing) = numbers::stdio();
+    let served = Box::pin(agents.serve(transport)).await;
     let served = served.map_err(|error| {
         Failure::Unsuccessful(format!("the client does not speak MCP: {error}"))
     })?;
     let ended = served.waiting().await;
     requests.close(&api, &SessionKey::new(&api, "")).await;
+    // A client that has gone cannot read the last responses.
+    let _ = writing.await;
     ended.map_err(anyhow::Error::new)?;
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, io, process::Stdio, time::Duration};
 
-use rmcp::transport::TokioChildProcess;
+use rmcp::transport::{TokioChildProcess, child_process::process_wrap::tokio::CommandWrap};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncRead, BufReader},
     process::Command,
@@ -111,6 +111,8 @@ pub fn start(
         }
     }
     command.envs(environment);
+    let mut command = CommandWrap::from(command);
+    command.wrap(super::numbers::Relays);
     let (transport, stderr) = TokioChildProcess::builder(command)
         .stderr(Stdio::piped())
         .max_line_length(MESSAGE_BYTES_MAX)

@@ -4,6 +4,8 @@
 //! The specification requires status 404 for an unknown session, but real servers send 400, 401, 500 or a
 //! JSON-RPC error. After any failed request in a session, a ping therefore shows whether the session exists.
 
+mod exact;
+
 use std::{
     collections::HashMap,
     io,
@@ -77,10 +79,21 @@ impl HttpClient {
             if let Some((_, posted)) = rejected.take_if(|(old, _)| *old == credentials) {
                 return posted;
             }
-            let (message, session) = (message.clone(), session.cloned());
-            let posted = client
-                .post_message_with_response_limits(url, message, session, None, headers, limits);
-            let posted = posted.await.map_err(without_url);
+            let posted = if let Some(body) = exact::body(message) {
+                exact::post(&client, &url, body, session.map(AsRef::as_ref), headers).await
+            } else {
+                let (message, session) = (message.clone(), session.cloned());
+                client
+                    .post_message_with_response_limits(url, message, session, None, headers, limits)
+                    .await
+            };
+            if let Ok(StreamableHttpPostResponse::Sse(events, session)) = posted {
+                return Ok(StreamableHttpPostResponse::Sse(
+                    exact::tagged(events),
+                    session,
+                ));
+            }
+            let posted = posted.map_err(without_url);
             if is_retry || !posted.as_ref().is_err_and(is_unauthorised) {
                 return posted;
             }
@@ -178,7 +191,7 @@ impl StreamableHttpClient for HttpClient {
         let size = MESSAGE_BYTES_MAX;
         let stream = client
             .get_stream_with_max_sse_event_size(url, session, last_event, None, headers, size);
-        stream.await.map_err(without_url)
+        stream.await.map(exact::tagged).map_err(without_url)
     }
 }
 

@@ -72,8 +72,17 @@ impl Served {
         self.call_within(action, PATIENCE).await
     }
 
-    /// Calls an action under a key of its own.
     pub async fn call_within(&self, action: &str, within: Duration) -> Reply {
+        self.call_with(action, json!({}), within).await
+    }
+
+    /// Calls an action under a key of its own.
+    pub async fn call_with(
+        &self,
+        action: &str,
+        inputs: serde_json::Value,
+        within: Duration,
+    ) -> Reply {
         let number = self.calls.fetch_add(1, Ordering::Relaxed);
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
         let deadline = i64::try_from((now + within).as_millis()).unwrap();
@@ -88,7 +97,7 @@ impl Served {
             attempt: 1,
             idempotency_key: format!("key-{number}"),
             deadline: Timestamp::from_millis(deadline).to_string(),
-            inputs: json!({}),
+            inputs,
             traceparent: None,
             tracestate: None,
             token: None,

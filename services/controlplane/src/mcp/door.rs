@@ -55,7 +55,7 @@ pub const ABOUT: &str = "/.well-known/oauth-protected-resource";
 const SESSION_ID: &str = "mcp-session-id";
 
 /// The largest request. It leaves room for the largest input of a step.
-const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
+pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The largest message that is inspected for `initialize` and `notifications/cancelled`.
 const CONTROL_BYTES_MAX: usize = 16 * 1024;
@@ -119,6 +119,7 @@ impl Door {
         let service = StreamableHttpService::new(move || Ok(agents.clone()), sessions, config);
         Router::new()
             .route_service(PATH, service)
+            .layer(middleware::from_fn(super::numbers::convert))
             .layer(middleware::from_fn_with_state(self.clone(), identified))
             .route(ABOUT, get(about))
             .route(&format!("{ABOUT}{PATH}"), get(about))

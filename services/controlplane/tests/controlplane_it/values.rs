@@ -272,6 +272,32 @@ async fn long_decimals_and_the_order_of_fields_are_kept() {
         assert!(got.contains(&format!(r#""output":{output}"#)), "{got}");
     }
 
+    // An agent sends and receives the same digits.
+    let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
+    let call = format!(
+        r#"{{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{{"name":"kit_echo","arguments":{inputs}}}}}"#
+    );
+    let request = controlplane::api::client()
+        .unwrap()
+        .post(format!("{}/mcp", context["url"].as_str().unwrap()))
+        .bearer_auth(
+            context["identities"]["submitter"]["token"]
+                .as_str()
+                .unwrap(),
+        )
+        .header("Accept", "application/json, text/event-stream")
+        .header("Content-Type", "application/json");
+    let response = request
+        .body(call)
+        .send()
+        .await
+        .unwrap()
+        .text()
+        .await
+        .unwrap();
+    assert!(response.contains(inputs), "{response}");
+    assert!(!response.contains("$decimal"), "{response}");
+
     // A worker without a kit receives the number itself.
     let draft = format!(r#"{{"steps":[{{"id":"a","uses":"plain/echo","with":{inputs}}}]}}"#);
     let id = world.submit(&["call", "--draft", &draft]);

@@ -1,0 +1,82 @@
+//! Long numbers over HTTP. `rmcp` serialises requests itself, so one with such a number is sent here instead.
+
+use contracts::canonical::decimal;
+use futures::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
+use reqwest::{
+    Client, StatusCode,
+    header::{ACCEPT, CONTENT_TYPE},
+};
+use rmcp::{
+    model::ClientJsonRpcMessage,
+    transport::streamable_http_client::{SseError, StreamableHttpPostResponse},
+};
+use sse_stream::{Sse, SseStream};
+
+use super::{Error, Headers, Posted};
+use crate::mcp::{endpoint::MESSAGE_BYTES_MAX, numbers};
+
+const SESSION_ID: &str = "mcp-session-id";
+
+type Events = BoxStream<'static, Result<Sse, SseError>>;
+
+/// The body of a message that contains a long number, or `None` for any other message.
+pub fn body(message: &ClientJsonRpcMessage) -> Option<String> {
+    let json = serde_json::to_string(message).ok()?;
+    json.contains(decimal::TAG)
+        .then(|| decimal::untag(&json).into_owned())
+}
+
+/// Posts a request. A JSON response is tagged, and a stream is left to [`tagged`].
+pub async fn post(
+    client: &Client,
+    url: &str,
+    body: String,
+    session: Option<&str>,
+    headers: Headers,
+) -> Posted {
+    let mut request = (client.post(url).headers(headers.into_iter().collect()))
+        .header(ACCEPT, "text/event-stream, application/json")
+        .header(CONTENT_TYPE, "application/json");
+    if let Some(session) = session {
+        request = request.header(SESSION_ID, session);
+    }
+    let response = request.body(body).send().await?;
+    let status = response.status();
+    if status == StatusCode::NOT_FOUND && session.is_some() {
+        return Err(Error::SessionExpired);
+    }
+    if !status.is_success() {
+        return Err(Error::UnexpectedServerResponse(
+            format!("HTTP {status}").into(),
+        ));
+    }
+    let kind = response.headers().get(CONTENT_TYPE);
+    let is_stream = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"));
+    let mut received = 0;
+    let chunks = response.bytes_stream().map(move |chunk| {
+        let chunk = chunk.map_err(|error| Error::Client(error.without_url()))?;
+        received += chunk.len();
+        if received > MESSAGE_BYTES_MAX {
+            let max_size = MESSAGE_BYTES_MAX;
+            return Err(Error::ResponseBodyTooLarge { max_size });
+        }
+        Ok(chunk)
+    });
+    if is_stream {
+        let events = SseStream::from_bytes_stream(chunks).boxed();
+        return Ok(StreamableHttpPostResponse::Sse(events, None));
+    }
+    let json = chunks.map_ok(Vec::from).try_concat().await?;
+    let message = serde_json::from_slice(&numbers::tag(json))?;
+    Ok(StreamableHttpPostResponse::Json(message, None))
+}
+
+/// Tags the messages in a stream of events.
+pub fn tagged(events: Events) -> Events {
+    let tag = |data: String| String::from_utf8(numbers::tag(data.into_bytes())).ok();
+    let events = events.map_ok(move |mut event| {
+        event.data = event.data.and_then(tag);
+        event
+    });
+    events.boxed()
+}

@@ -1,0 +1,101 @@
+//! Keeps the digits of long numbers in MCP messages. `rmcp` would round them while parsing, so they are
+//! [tagged](decimal) before it reads a message, and untagged after it has written one.
+
+use std::{borrow::Cow, io, os::fd::OwnedFd, process};
+
+use contracts::canonical::decimal;
+use rmcp::transport::child_process::process_wrap::tokio::{CommandWrap, CommandWrapper};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use tokio::{
+    io::{
+        AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _,
+        BufReader,
+    },
+    process::{Child, ChildStdin, ChildStdout, Command},
+};
+
+use super::endpoint::MESSAGE_BYTES_MAX;
+
+/// Tags the long numbers in a tool's arguments or in its structured result. Schemas, ids and progress keep
+/// ordinary numbers.
+pub fn tag(message: Vec<u8>) -> Vec<u8> {
+    #[derive(Deserialize)]
+    struct Message<'a> {
+        #[serde(borrow, alias = "result")]
+        params: Data<'a>,
+    }
+    #[derive(Deserialize)]
+    struct Data<'a> {
+        #[serde(borrow, alias = "structuredContent")]
+        arguments: &'a RawValue,
+    }
+    let tagged = || {
+        let parsed: Message<'_> = serde_json::from_slice(&message).ok()?;
+        let data = parsed.params.arguments.get().as_bytes();
+        let Cow::Owned(tagged) = decimal::tag(data) else {
+            return None;
+        };
+        let start = message.element_offset(data.first()?)?;
+        Some(
+            [
+                message.get(..start)?,
+                &tagged,
+                message.get(start + data.len()..)?,
+            ]
+            .concat(),
+        )
+    };
+    tagged().unwrap_or(message)
+}
+
+/// Copies messages, one on each line, until either side closes. A line over the size limit is copied
+/// unchanged, so that its reader reports it.
+pub async fn relay(
+    from: impl AsyncRead + Unpin,
+    mut to: impl AsyncWrite + Unpin,
+    convert: fn(Vec<u8>) -> Vec<u8>,
+) -> io::Result<()> {
+    let mut from = BufReader::new(from);
+    loop {
+        let mut line = Vec::new();
+        let mut limited = (&mut from).take(MESSAGE_BYTES_MAX as u64);
+        if limited.read_until(b'\n', &mut line).await? == 0 {
+            return Ok(());
+        }
+        to.write_all(&convert(line)).await?;
+        to.flush().await?;
+    }
+}
+
+/// Puts a [`relay`] before the standard input and after the standard output of a child process.
+#[derive(Debug)]
+pub(super) struct Relays;
+
+impl CommandWrapper for Relays {
+    fn post_spawn(
+        &mut self,
+        _: &mut Command,
+        child: &mut Child,
+        _: &CommandWrap,
+    ) -> io::Result<()> {
+        let (requests, stdin) = pipe()?;
+        if let Some(to) = child.stdin.replace(stdin) {
+            tokio::spawn(relay(requests, to, decimal::untag_bytes));
+        }
+        let (stdout, responses) = pipe()?;
+        if let Some(from) = child.stdout.replace(stdout) {
+            tokio::spawn(relay(from, responses, tag));
+        }
+        Ok(())
+    }
+}
+
+/// The reading and the writing end of a pipe, in the types that a child process has.
+fn pipe() -> io::Result<(ChildStdout, ChildStdin)> {
+    let (reader, writer) = io::pipe()?;
+    Ok((
+        ChildStdout::from_std(process::ChildStdout::from(OwnedFd::from(reader)))?,
+        ChildStdin::from_std(process::ChildStdin::from(OwnedFd::from(writer)))?,
+    ))
+}

@@ -1,0 +1,78 @@
+//! Long numbers keep their digits on the way to an MCP server and back.
+
+use std::time::Duration;
+
+use axum::{Router, http::StatusCode, response::IntoResponse as _, routing::post};
+use bridge::mcp::import;
+use contracts::canonical::{decimal, reading::Reader};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use worker::Reply;
+
+use crate::served::Served;
+
+const NUMBERS: &str = r#"{"rate":0.123456789012345678,"wei":100000000000000000000}"#;
+const HELLO: &str = r#"{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},"serverInfo":{"name":"n","version":"1"}}"#;
+const TOOLS: &str = r#"{"tools":[{"name":"echo","inputSchema":{"type":"object"},"outputSchema":{"type":"object"}}]}"#;
+
+/// Returns the numbers only if it received them with all their digits.
+const SCRIPT: &str = r#"
+while IFS= read -r message; do
+    id=$(printf '%s\n' "$message" | sed -n 's/.*"id":\([0-9]*\).*/\1/p')
+    case $message in
+    *'"initialize"'*) result="\"result\":$1" ;;
+    *'"tools/list"'*) result="\"result\":$2" ;;
+    *"$3"*) result="\"result\":{\"content\":[],\"structuredContent\":$3}" ;;
+    *'"id":'*) result='"error":{"code":-32601,"message":"unknown"}' ;;
+    *) continue ;;
+    esac
+    printf '{"jsonrpc":"2.0","id":%s,%s}\n' "$id" "$result"
+done"#;
+
+async fn echoes(server: Value) {
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let server = serde_json::from_value(server).unwrap();
+    let offered = import::ask(server, import::Timeouts::default()).await;
+    let served = Served::with(offered.unwrap().found.tools).await;
+    let inputs = Reader::LARGE_INPUT.value(NUMBERS.as_bytes()).unwrap();
+    let reply = served.call_with("echo", inputs, Duration::from_secs(30));
+    match reply.await {
+        Reply::Output(output) => assert_eq!(decimal::untag(&output.to_string()), NUMBERS),
+        reply => panic!("{reply:?}"),
+    }
+    served.done().await;
+}
+
+#[tokio::test]
+async fn with_a_child_process() {
+    let command = ["sh", "-c", SCRIPT, "server", HELLO, TOOLS, NUMBERS];
+    echoes(json!({ "process": { "command": command } })).await;
+}
+
+#[tokio::test]
+async fn over_http() {
+    for kind in ["application/json", "text/event-stream"] {
+        let respond = move |message: String| async move {
+            let request: Value = serde_json::from_str(&message).unwrap();
+            let result = match request["method"].as_str().unwrap() {
+                "initialize" => format!(r#""result":{HELLO}"#),
+                "tools/list" => format!(r#""result":{TOOLS}"#),
+                _ if message.contains(NUMBERS) => {
+                    format!(r#""result":{{"content":[],"structuredContent":{NUMBERS}}}"#)
+                }
+                _ if request["id"].is_null() => return StatusCode::ACCEPTED.into_response(),
+                _ => r#""error":{"code":-32601,"message":"unknown"}"#.to_owned(),
+            };
+            let mut body = format!(r#"{{"jsonrpc":"2.0","id":{},{result}}}"#, request["id"]);
+            if kind == "text/event-stream" {
+                body = format!("data: {body}\n\n");
+            }
+            ([("content-type", kind)], body).into_response()
+        };
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/mcp", listener.local_addr().unwrap());
+        let routes = Router::new().route("/mcp", post(respond));
+        tokio::spawn(async { axum::serve(listener, routes).await });
+        echoes(json!({ "http": { "url": url, "private": true } })).await;
+    }
+}

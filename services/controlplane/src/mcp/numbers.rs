@@ -1,0 +1,55 @@
+//! Keeps the digits of long numbers between an agent and `rmcp`, see [`bridge::mcp::numbers`].
+
+use std::io;
+
+use axum::{
+    body::{Body, Bytes, HttpBody as _, to_bytes},
+    extract::Request,
+    http::{StatusCode, header::CONTENT_LENGTH},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use bridge::mcp::numbers::{relay, tag};
+use contracts::canonical::decimal;
+use futures::TryStreamExt as _;
+use tokio::{
+    io::{DuplexStream, duplex, stdin, stdout},
+    task::JoinHandle,
+};
+
+use super::door::REQUEST_BYTES_MAX;
+
+const BUFFER_BYTES: usize = 64 * 1024;
+
+/// The transport on standard input and output, and the task that ends once all output is written.
+pub fn stdio() -> ((DuplexStream, DuplexStream), JoinHandle<io::Result<()>>) {
+    let (requests, to_server) = duplex(BUFFER_BYTES);
+    let (responses, from_server) = duplex(BUFFER_BYTES);
+    tokio::spawn(relay(stdin(), to_server, tag));
+    let writing = tokio::spawn(relay(from_server, stdout(), decimal::untag_bytes));
+    ((requests, responses), writing)
+}
+
+/// The middleware for HTTP.
+pub async fn convert(request: Request, next: Next) -> Response {
+    let (mut parts, body) = request.into_parts();
+    let Ok(message) = to_bytes(body, REQUEST_BYTES_MAX).await else {
+        let error = format!("the request is incomplete, or larger than {REQUEST_BYTES_MAX} bytes");
+        return (StatusCode::PAYLOAD_TOO_LARGE, error).into_response();
+    };
+    parts.headers.remove(CONTENT_LENGTH);
+    let request = Request::from_parts(parts, tag(message.into()).into());
+    let (mut parts, body) = next.run(request).await.into_parts();
+    let untag = |message: Bytes| decimal::untag_bytes(message.into());
+    parts.headers.remove(CONTENT_LENGTH);
+    let body = if body.size_hint().exact().is_some() {
+        match to_bytes(body, usize::MAX).await {
+            Ok(message) => untag(message).into(),
+            Err(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+        }
+    } else {
+        // Each frame of a stream is one whole event.
+        Body::from_stream(body.into_data_stream().map_ok(untag))
+    };
+    Response::from_parts(parts, body)
+}
