@@ -218,6 +218,10 @@ impl<'a> Feed<'a> {
         if let Ok(Ok(Some(bytes))) = silence {
             self.unread.extend_from_slice(&bytes);
             self.response = Some(response);
+            // Searching all of a large event again for each chunk would take quadratic time.
+            if !bytes.contains(&b'\n') && self.unread.len() <= BLOCK_BYTES_MAX {
+                return Ok(());
+            }
             return self.take_blocks();
         }
         self.broke().await

@@ -209,7 +209,9 @@ class Feed {
         this.#next = position;
     }
     take(part) {
-        const lines = (this.#rest + this.#decoder.decode(part, { stream: true })).split('\n');
+        // Only the new text is searched, because a line may have megabytes.
+        const lines = this.#decoder.decode(part, { stream: true }).split('\n');
+        lines[0] = this.#rest + lines[0];
         this.#rest = lines.pop() ?? '';
         for (const line of lines) {
             if (line.startsWith('id: '))
