@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""Checks that tools which exist already can be attached, and that agents can call them.
+"""Checks that an agent can call an attached HTTP API, and that a call happens once if the API crashes during it.
 
-Attaches a reference server of the Model Context Protocol and a small HTTP API to `controlplane up`, and calls both
-through the control plane as an agent does, with the official SDK. Obtains servers and SDK in a temporary folder, and
-ends only what it started. Exit code 0: all of it holds; 1: something does not; 2: it cannot be checked here.
+Also provides the set-up that `differential.py` and `frameworks.py` share. Installs the official MCP SDK in a temporary
+folder, and stops only what it started. Exit code 0: the check passed; 1: it failed.
 """
 
 import argparse
@@ -22,19 +21,19 @@ PARTS = HERE / "tools"
 sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
 sys.dont_write_bytecode = True
 
-from check import Failed, Processes, environment, expect, node, run_parts  # noqa: E402
+from approver import Approver  # noqa: E402
+from check import Failed, Processes, environment, expect, run_parts  # noqa: E402
 
 WITHIN_S = 120
-SERVER = "node_modules/@modelcontextprotocol/server-everything/dist/index.js"
-ZIP = "everything__gzip-file-as-resource"
 
 
 class Check:
+    """A control plane in a temporary folder, with the tools that are attached to it."""
+
     def __init__(self, binaries: Path, root: Path) -> None:
         self.root = root
         self.processes = Processes()
         self.env = environment(binaries, root) | {"PYTHONPATH": str(root / "python")}
-        self.notes = root / "notes"
 
     def run(self, *command: str) -> str:
         done = subprocess.run(
@@ -50,12 +49,21 @@ class Check:
         return json.loads(self.run("controlplane", "--json", *words).splitlines()[-1])
 
     def install(self) -> None:
+        """Installs the reference servers for Node.js, and the Python SDK."""
+        self.npm(PARTS)
+        self.pip(PARTS / "requirements.txt")
+
+    def npm(self, package: Path, target: str = ".") -> None:
+        (self.root / target).mkdir(exist_ok=True)
         for name in ("package.json", "package-lock.json"):
-            shutil.copy(PARTS / name, self.root / name)
-        self.run("npm", "ci", "--no-audit", "--no-fund", "--loglevel=error")
+            shutil.copy(package / name, self.root / target / name)
+        self.run("npm", "ci", "--prefix", target, "--prefer-offline", "--no-audit", "--no-fund", "--loglevel=error")
+
+    def pip(self, *requirements: Path, target: str = "python") -> None:
         self.run(
             sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input",
-            "--no-deps", "--require-hashes", "--target", "python", "--requirement", str(PARTS / "requirements.txt"),
+            "--no-deps", "--no-compile", "--require-hashes", "--target", target,
+            *(f"--requirement={file}" for file in requirements),
         )  # fmt: skip
 
     def start(self) -> None:
@@ -72,50 +80,25 @@ class Check:
         bridge = self.processes.start(command, log, cwd=self.root, env=self.env)
         self.processes.until(bridge, log, "serving")
 
-    def attach_server(self) -> None:
-        found = self.command("skill", "import", "mcp", "--install", "--", "node", SERVER)
-        expect(found["installed"] and found["actions"] >= 10, "not all tools became actions", json.dumps(found))
-        self.bridge("mcp", "everything")
+    def attach(self, key: str, command: list[str]) -> None:
+        """Attaches the MCP server that the command starts, with the two commands of the manual."""
+        found = self.command("skill", "import", "mcp", "--install", "--key", key, "--", *command)
+        expect(found["installed"], f"the skill `{key}` was not installed", json.dumps(found))
+        self.bridge("mcp", key)
 
-    def call(self) -> None:
-        agent = Agent(self)
-        expect("everything__echo" in agent.tools, "the agent sees no tool of the server", str(agent.tools))
 
-        echo = agent.call("everything__echo", message="hello")
-        expect("hello" in echo["text"] and not echo["isError"], "a harmless call does not run by itself", str(echo))
+class ApiCheck(Check):
+    def __init__(self, binaries: Path, root: Path) -> None:
+        super().__init__(binaries, root)
+        self.notes = root / "notes"
 
-        faulty = agent.call("everything__echo", message=7)
-        expect(faulty["isError"] and "message" in faulty["text"], "a faulty call is not explained", str(faulty))
-
-        agent.ask(ZIP, name="a.gz", data="data:text/plain,hello")
-        waiting = self.vote("approve")
-        done = agent.answer()
-        expect(not done["isError"], "a call does not go on after it was approved", str(done))
-        again = agent.call(ZIP, name="a.gz", data="data:text/plain,hello")
-        expect(again == done, "a repeated call has another answer", f"{again}\n{done}")
-        listed = self.command("execution", "list", "--limit", "100")["items"]
-        zips = [it for it in listed if it["executionId"] == waiting]
-        expect(len(zips) == 1, "the call is not one execution", str(listed))
-
-        agent.ask(ZIP, name="b.gz", data="data:text/plain,bye")
-        self.vote("reject", "--reason", "nobody needs this file")
-        refused = agent.answer()
-        expect(
-            refused["isError"] and "nobody needs this file" in refused["text"],
-            "the agent is not told why",
-            str(refused),
-        )
-        agent.close()
-
-    def vote(self, vote: str, *words: str) -> str:
-        """Votes on what waits, as a person does, and returns the execution."""
+    def approve(self) -> None:
+        approver = Approver(self.root)
         deadline = time.monotonic() + WITHIN_S
-        while not (waiting := self.command("approvals")["items"]):
-            expect(time.monotonic() < deadline, "no call waits for a person")
-            time.sleep(0.2)
-        execution: str = waiting[0]["executionId"]
-        self.run("controlplane", "execution", vote, execution, "--yes", *words)
-        return execution
+        while not (pending := approver.pending()):
+            expect(time.monotonic() < deadline, "no call is pending approval")
+            time.sleep(0.1)
+        approver.vote(pending[0])
 
     def attach_api(self, port: int = 0) -> None:
         log = self.root / "api.log"
@@ -134,13 +117,13 @@ class Check:
     def lose_an_answer(self) -> None:
         agent = Agent(self)
         agent.ask("notes__writeNote", body={"text": "hello"})
-        self.vote("approve")
+        self.approve()
         written = agent.answer()
         result = [written["structured"][field] for field in ("status", "body")]
         expect(result == [201, {"text": "hello"}], "the note is not written", str(written))
 
         agent.ask("notes__writeNote", body={"text": "the power goes"})
-        self.vote("approve")
+        self.approve()
         deadline = time.monotonic() + WITHIN_S
         while "the power goes" not in self.notes.read_text():
             expect(time.monotonic() < deadline, "the API is not called")
@@ -191,23 +174,22 @@ class Agent:
         self.process.wait(WITHIN_S)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+def options(description: str | None) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(description=(description or "").splitlines()[0])
     parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
-        help="where `controlplane` is (default: target/debug)")  # fmt: skip
-    options = parser.parse_args()
-    if not node("a server of the Model Context Protocol"):
-        print("install Node.js to check this", file=sys.stderr)
-        return 2
+        help="the folder that contains `controlplane` (default: target/debug)")  # fmt: skip
+    return parser
+
+
+def main() -> int:
+    binaries = options(__doc__).parse_args().binaries
     with tempfile.TemporaryDirectory(prefix="tools-") as root:
-        check = Check(options.binaries.resolve(), Path(root).resolve())
+        check = ApiCheck(binaries.resolve(), Path(root).resolve())
         parts = [
-            ("a control plane is up", check.start),
-            ("server and SDK are there", check.install),
-            ("a server's tools are attached in two commands", check.attach_server),
-            ("an agent's calls run, wait for people, or are refused", check.call),
+            ("the control plane is running", check.start),
+            ("the SDK is installed", lambda: check.pip(PARTS / "requirements.txt")),
             ("an HTTP API is attached in two commands", check.attach_api),
-            ("an API that dies in a call has done it once", check.lose_an_answer),
+            ("a call happens once although the API crashes during it", check.lose_an_answer),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

@@ -19,8 +19,9 @@ sys.path[:0] = [str(ROOT / "deploy" / folder) for folder in ("check", "demo/clie
 sys.dont_write_bytecode = True
 
 from check import expect, node, run_parts  # noqa: E402
-from tools import SERVER, Agent, Check  # noqa: E402
+from tools import Agent, Check  # noqa: E402
 
+SERVER = "node_modules/@modelcontextprotocol/server-everything/dist/index.js"
 # Calls before that, which are not measured.
 WARM_UP = 20
 
@@ -75,7 +76,7 @@ def main() -> int:
         parts = [
             ("a control plane is up", check.start),
             ("server and SDK are there", check.install),
-            ("the server's tools are attached", check.attach_server),
+            ("the server's tools are attached", lambda: check.attach("everything", ["node", SERVER])),
             ("all calls have been answered", lambda: measure(check, options.calls)),
         ]
         return 0 if run_parts(parts, check.processes) else 1

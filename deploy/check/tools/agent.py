@@ -32,6 +32,8 @@ async def call(server: Any) -> None:
         for line in iter(sys.stdin.readline, ""):
             call = json.loads(line)
             result = await client.call_tool(call["tool"], call["arguments"])
+            while (execution := (result.meta or {}).get("control-plane/execution", {})).get("status") == "pending":
+                result = await client.call_tool("wait_for_result", {"executionId": execution["id"]})
             texts = [block.text for block in result.content if block.type == "text"]
             answer = {
                 "isError": bool(result.is_error),
