@@ -15,8 +15,8 @@ use axum::{
     http::{
         HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri,
         header::{
-            CONNECTION, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER, TRANSFER_ENCODING,
-            UPGRADE,
+            CONNECTION, CONTENT_LENGTH, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER,
+            TRANSFER_ENCODING, UPGRADE,
         },
         uri::{Authority, PathAndQuery, Scheme},
     },
@@ -26,6 +26,7 @@ use axum::{
 use contracts::{
     problem::{Code, Problem},
     registry::{Kind, routing},
+    size::REQUEST_BYTES_MAX,
 };
 use edge::{
     http::{
@@ -36,6 +37,7 @@ use edge::{
     },
     session::codes::Codes,
 };
+use futures::{TryStreamExt as _, future};
 use hyper_util::{
     client::legacy::{Client, connect::HttpConnector},
     rt::TokioExecutor,
@@ -168,10 +170,32 @@ async fn forward(State(gateway): State<Gateway>, request: Request) -> Response {
             return refusing.told(fallback(method, uri).await.into_response());
         }
     };
+    if let Some(length) = oversized(&request) {
+        return refusing.told(Refused::from(discard(request, length).await).into_response());
+    }
     match gateway.pass(request, address).await {
         Ok(response) => response,
         Err(problem) => refusing.told(Refused::from(problem).into_response()),
     }
+}
+
+/// The announced length of a body that no service accepts.
+fn oversized(request: &Request) -> Option<usize> {
+    let length = request.headers().get(CONTENT_LENGTH)?.to_str().ok()?;
+    let length = length.parse().ok()?;
+    (length > REQUEST_BYTES_MAX).then_some(length)
+}
+
+/// Rejects an oversized request. A service would close the connection while the body is still being sent,
+/// and the client would see a broken connection instead of the reason.
+async fn discard(request: Request, length: usize) -> Problem {
+    const DISCARD_WITHIN: Duration = Duration::from_secs(5);
+    let chunks = request.into_body().into_data_stream();
+    let _ = timeout(DISCARD_WITHIN, chunks.try_for_each(|_| future::ok(()))).await;
+    let detail = format!(
+        "the body has {length} bytes, and the limit is {REQUEST_BYTES_MAX}; send a link to the data instead"
+    );
+    Problem::new(Code::BodyTooLarge, detail)
 }
 
 impl Gateway {
