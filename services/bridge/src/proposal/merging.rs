@@ -71,10 +71,15 @@ pub fn compare(path: &str, from: Option<&Value>, to: Option<&Value>, changes: &m
         _ => {
             let is_secret =
                 path.contains("/server") && CONFIDENTIAL.iter().any(|it| path.contains(it));
-            let shown = |value: &Value| match value {
-                _ if is_secret => "(not shown)".into(),
-                Value::Object(_) if !ATOMIC.iter().any(|it| path.ends_with(it)) => "{…}".into(),
-                _ => value.clone(),
+            let is_atomic = ATOMIC.iter().any(|it| path.ends_with(it));
+            let shown = |value: &Value| {
+                if is_secret {
+                    Value::from("(not shown)")
+                } else if value.is_object() && !is_atomic {
+                    Value::from("{…}")
+                } else {
+                    value.clone()
+                }
             };
             changes.push(Change {
                 path: path.to_owned(),

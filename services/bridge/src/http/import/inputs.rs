@@ -102,8 +102,9 @@ type Content<'a> = (&'a str, Option<Node<'a>>, Option<Node<'a>>);
 impl<'a> Builder<'a, '_> {
     fn parameter(&mut self, name: &str, place: Place, node: Node<'a>) -> Result<(), String> {
         if place == Place::Path && !self.operation.path.contains(&format!("{{{name}}}")) {
-            let note = format!("the path parameter `{name}` is ignored: the path does not use it");
-            self.needs.notes.insert(note);
+            let message =
+                format!("the path parameter `{name}` is ignored: the path does not use it");
+            self.needs.notes.insert(message);
             return Ok(());
         }
         let (schema, encoding) = if self.operation.is_swagger() {
@@ -233,9 +234,9 @@ impl<'a> Builder<'a, '_> {
             }
         }
         let consumed = self.operation.media_types("consumes");
-        let consumes = |media| consumed.iter().any(|it| Media::of(it) == media);
+        let accepts = |media| consumed.iter().any(|it| Media::of(it) == media);
         let is_multipart =
-            !format.files.is_empty() || (consumes(Media::FormData) && !consumes(Media::Form));
+            !format.files.is_empty() || (accepts(Media::FormData) && !accepts(Media::Form));
         format.media_type = if is_multipart {
             media::FORM_DATA.to_owned()
         } else {

@@ -161,8 +161,8 @@ impl<'a> Translator<'a> {
             return Ok(node.value.clone());
         }
         if context.depth > DEPTH_MAX {
-            let note = "the input schema is too deep, so only the API validates some parts";
-            needs.notes.insert(note.to_owned());
+            let message = "the input schema is too deep, so only the API validates some parts";
+            needs.notes.insert(message.to_owned());
             return Ok(json!({}));
         }
         if context.has_files && is_binary(node) {
@@ -256,7 +256,7 @@ impl<'a> Translator<'a> {
             let mut named = Map::new();
             for (name, subschema) in node.section(from)?.into_iter().flat_map(Node::fields) {
                 let subschema = match subschema.value {
-                    names if names.is_array() => json!({ "required": names }),
+                    fields if fields.is_array() => json!({ "required": fields }),
                     _ => self.schema(subschema, context, needs)?,
                 };
                 named.insert(name.to_owned(), subschema);

@@ -185,7 +185,7 @@ fn an_invalid_bridge_file_is_reported_by_field_and_not_overwritten() {
     import(directory.path(), &document);
     let bridge = directory.path().join("shop.bridge.json");
     edit(&bridge, |it| {
-        it["skills"][0]["tools"]["http"]["server"]["privat"] = json!(true)
+        it["skills"][0]["tools"]["http"]["server"]["privat"] = json!(true);
     });
     let command = import_command(directory.path(), &document);
     let answer = type_in(&command.iter().map(String::as_str).collect::<Vec<_>>());
