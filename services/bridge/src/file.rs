@@ -61,7 +61,9 @@ pub enum Unusable {
     AuthConflict,
     #[error("invalid URL `{0}`: use one that starts with `https://` or `http://`")]
     Url(String),
-    #[error("`{0}` is a private address: set `\"private\": true` to allow it")]
+    #[error(
+        "`{0}` is a private address: allow it with `--private`, or `\"private\": true` in the bridge file"
+    )]
     Private(String),
     #[error("the command of an MCP server is missing")]
     NoCommand,

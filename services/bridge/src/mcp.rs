@@ -125,9 +125,9 @@ impl Server {
             } else {
                 link.read(known.method, &known.tool, arguments, until).await
             };
-            // The server rejected the request without handling it, so a new session may send it again.
-            if result.as_ref().is_err_and(http_client::is_session_lost) && may_resend {
+            if may_resend && result.as_ref().is_err_and(http_client::was_not_handled) {
                 may_resend = false;
+                link.abandon();
                 continue;
             }
             return outcome::of(result, known, has_output_schema, secrets);

@@ -203,9 +203,13 @@ pub fn cause(error: &ServiceError) -> Option<&Error> {
     sent.error.downcast_ref()
 }
 
-/// Returns whether the server rejected a request because it does not know the session.
-pub fn is_session_lost(error: &ServiceError) -> bool {
-    matches!(cause(error), Some(Error::SessionExpired))
+/// Returns whether a request never reached the server, or was rejected for its unknown session. A new
+/// connection can then send it again.
+pub fn was_not_handled(error: &ServiceError) -> bool {
+    cause(error).is_some_and(|cause| {
+        matches!(cause, Error::SessionExpired)
+            || matches!(cause, Error::Client(it) if it.is_connect())
+    })
 }
 
 pub fn is_unauthorised(error: &Error) -> bool {

@@ -9,7 +9,7 @@ use axum::{
     routing::post,
 };
 use bridge::{
-    file::{McpServer, Remote},
+    file::{McpServer, Remote, Tools},
     mcp::import,
 };
 use serde_json::{Value, json};
@@ -98,7 +98,12 @@ async fn a_server_elsewhere_may_flood_ask_and_go_away_too() {
     let offered = import::ask(reached.clone(), import::Timeouts::default())
         .await
         .unwrap();
-    let bridge = Served::with(offered.found.tools).await;
+    let Tools::Mcp(mut tools) = offered.found.tools else {
+        panic!("the import found no MCP server");
+    };
+    // A call waits this long for a server that is away.
+    tools.start_timeout_ms = Some(5000);
+    let bridge = Served::with(Tools::Mcp(tools)).await;
     for (action, expected) in [
         ("floods", "OUTPUT_TOO_LARGE"),
         ("streams", "TOOL_BROKE_OFF"),

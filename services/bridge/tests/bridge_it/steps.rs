@@ -175,9 +175,12 @@ async fn a_tool_that_changed_since_it_was_signed_is_imported_again() {
     assert!(calls(&begun).is_empty());
 
     import("1.0.1");
-    drop(old);
-    let _new = bridge(&world, "mcp", &file).await;
-    let id = approved(&world, "works").await;
-    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
-    assert_eq!(calls(&begun), ["works"]);
+    // The old bridge still receives calls for the new version.
+    let new = bridge(&world, "mcp", &file).await;
+    new.line("worker::serve: serving").await;
+    for _ in 0..6 {
+        let id = approved(&world, "works").await;
+        assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
+    }
+    assert_eq!(calls(&begun), ["works"; 6]);
 }

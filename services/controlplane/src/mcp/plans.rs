@@ -177,7 +177,7 @@ async fn submit(
     respond(request, request.submit(intent).await?, false)
 }
 
-/// Replaces the names of tools with those of their actions. The planner reports names that are neither.
+/// Replaces the names of tools with those of their actions.
 async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), ErrorData> {
     /// A longer plan does not compile.
     const STEPS_MAX: usize = 256;
@@ -186,9 +186,14 @@ async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), 
         for pointer in ["/uses", "/compensate/uses"] {
             if let Some(Value::String(uses)) = step.pointer_mut(pointer)
                 && !uses.contains('/')
-                && let Some(action) = catalogue::find(&request.api, uses).await?
             {
-                *uses = action.uses;
+                let action = catalogue::find(&request.api, uses).await?;
+                let unknown = || {
+                    invalid(format!(
+                        "unknown tool `{uses}` in `uses`: list the tools again"
+                    ))
+                };
+                *uses = action.ok_or_else(unknown)?.uses;
             }
         }
     }

@@ -55,8 +55,9 @@ impl Response<'_> {
         if is_ended && self.is_repeated && !is_unknown(self.output) {
             result.content.push(ContentBlock::text(format!(
                 "Note from the control plane: this is the replayed result of an identical earlier call \
-                 (execution {}). The tool was not called again.",
-                self.output.execution.execution_id
+                 (execution {}, finished at {}). The tool was NOT called again, so later changes are not \
+                 reflected. If you need it to run again now, repeat the call.",
+                self.output.execution.execution_id, self.output.execution.updated_at
             )));
         }
         let steps = self.output.execution.steps.iter().flatten();
@@ -128,7 +129,8 @@ impl Response<'_> {
         };
         format!(
             "{headline}: this call is pending as execution {id}. {}\n{}\nIt continues automatically, so do \
-             not call the tool again. To get its result, call `wait_for_result` with \
+             not call the tool again. Pending calls can run in any order: make no call that depends on this \
+             one until you have its result. To get its result, call `wait_for_result` with \
              {{\"executionId\": \"{id}\"}}. If it is still pending after a few waits, stop, give the user \
              the link, and call `wait_for_result` again later.",
             state(self.output),

@@ -28,6 +28,13 @@ use super::{
 /// The delay before a worker that is still working is asked again.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
+/// The error code of a worker that does not have this version of the skill.
+const NOT_SERVED: &str = "NOT_SERVED";
+
+/// How often such a call is sent again. During an upgrade, old and new workers share a subject, and the broker
+/// selects one at random.
+const NOT_SERVED_RESENDS: usize = 32;
+
 /// The conditions of a request.
 #[derive(Debug, Clone, Copy)]
 struct How {
@@ -142,11 +149,25 @@ impl Call {
         how: How,
         after: Duration,
     ) -> Result<Answered, Failure> {
-        let How { apart, before } = how;
         if !after.is_zero() {
             // Even a sleep of zero length can take up to a millisecond.
             sleep_until((Instant::now() + after).min(until)).await;
         }
+        let mut answered = self.send(name, until, how).await;
+        for _ in 0..NOT_SERVED_RESENDS {
+            let is_not_served = answered.as_ref().is_err_and(|failure| {
+                failure.code == NOT_SERVED && failure.outcome == EffectOutcome::NotDone
+            });
+            if !is_not_served {
+                break;
+            }
+            answered = self.send(name, until, how).await;
+        }
+        answered
+    }
+
+    async fn send(&self, name: &str, until: Instant, how: How) -> Result<Answered, Failure> {
+        let How { apart, before } = how;
         let timeout = until.saturating_duration_since(Instant::now());
         if timeout.is_zero() {
             return Err(Failure::timed_out());
