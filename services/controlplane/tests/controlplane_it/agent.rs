@@ -62,7 +62,10 @@ async fn serve(State(calls): State<Calls>, Json(request): Json<Value>) -> Respon
             match &arguments["reply"] {
                 Value::Null => json!({ "content": [text(&format!("call {}", calls.len()))] }),
                 Value::String(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-                reply => reply.clone(),
+                reply
+                @ (Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_)) => {
+                    reply.clone()
+                }
             }
         }
         _ if request["id"].is_null() => return StatusCode::ACCEPTED.into_response(),
