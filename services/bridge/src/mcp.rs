@@ -15,7 +15,7 @@ pub mod native;
 pub mod numbers;
 mod outcome;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use contracts::{canonical::Digest, ids::ActionName};
 use rmcp::model::{MetaObject, RequestMetaObject, Tool};
@@ -41,18 +41,28 @@ const KEY: &str = "idempotencyKey";
 
 /// An MCP server, and its actions.
 pub struct Server {
-    endpoint: Endpoint,
+    endpoint: Arc<Endpoint>,
     actions: BTreeMap<ActionName, McpAction>,
-    link: Mutex<Option<Link>>,
+    link: Arc<Mutex<Option<Link>>>,
 }
 
 impl Server {
     pub fn new(tools: McpTools) -> Result<Self, Unusable> {
         Ok(Self {
-            endpoint: Endpoint::new(&tools.server, tools.start_timeout_ms)?,
+            endpoint: Arc::new(Endpoint::new(&tools.server, tools.start_timeout_ms)?),
             actions: tools.actions,
-            link: Mutex::new(None),
+            link: Arc::default(),
         })
+    }
+
+    /// The same server and connection, with the actions of another version of the skill.
+    #[must_use]
+    pub fn with_actions(&self, actions: BTreeMap<ActionName, McpAction>) -> Self {
+        Self {
+            endpoint: Arc::clone(&self.endpoint),
+            actions,
+            link: Arc::clone(&self.link),
+        }
     }
 
     /// Waits until the server is reached for the first time, and warns of tools that have changed.

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use worker::{Call, Failure, Progress, Reply, Response, ServeError, Worker};
 
 use crate::{
-    file::{BridgeFile, BridgedSkill, Tools, Unusable},
+    file::{BridgeFile, BridgedSkill, McpServer, McpTools, Tools, Unusable},
     http, mcp,
 };
 
@@ -31,6 +31,7 @@ enum Tool {
 impl Bridge {
     pub fn new(files: impl IntoIterator<Item = BridgeFile>) -> Result<Self, Unusable> {
         let mut skills: BTreeMap<String, Served> = BTreeMap::new();
+        let mut servers = Vec::new();
         for skill in files.into_iter().flat_map(|file| file.skills) {
             let BridgedSkill {
                 key,
@@ -39,7 +40,7 @@ impl Bridge {
                 tools,
             } = skill;
             let tool = match tools {
-                Tools::Mcp(tools) => Tool::Mcp(mcp::Server::new(tools)?),
+                Tools::Mcp(tools) => Tool::Mcp(shared(&mut servers, &key, tools)?),
                 Tools::Http(api) => Tool::Http(http::Api::new(api)?),
             };
             let served = skills.entry(entry_point).or_default();
@@ -101,6 +102,26 @@ impl Bridge {
     }
 }
 
+/// The server of one version of a skill. Versions with the same server share its process and its state.
+fn shared(
+    servers: &mut Vec<(SkillKey, McpServer, mcp::Server)>,
+    key: &SkillKey,
+    tools: McpTools,
+) -> Result<mcp::Server, Unusable> {
+    let mut known = servers.iter();
+    if let Some((.., server)) = known.find(|it| it.0 == *key && it.1 == tools.server) {
+        return Ok(server.with_actions(tools.actions));
+    }
+    let description = tools.server.clone();
+    let server = mcp::Server::new(tools)?;
+    servers.push((
+        key.clone(),
+        description,
+        server.with_actions(BTreeMap::new()),
+    ));
+    Ok(server)
+}
+
 async fn answer(by_version: Arc<Served>, call: Call, progress: Progress) -> Response {
     let named = |(key, version): &&(SkillKey, SkillVersion)| {
         key.as_str() == call.skill && version.as_str() == call.version
@@ -111,7 +132,7 @@ async fn answer(by_version: Arc<Served>, call: Call, progress: Progress) -> Resp
         .and_then(|id| by_version.get(id))
     else {
         let message = format!(
-            "this bridge does not serve `{}@{}`: add that version to its file",
+            "this bridge does not serve `{}@{}`: add that version to its file and restart it",
             call.skill, call.version
         );
         return Reply::Error(Failure::permanent("NOT_SERVED", message)).into();

@@ -331,11 +331,16 @@ fn finish(
         manifests.push(old.cloned().unwrap_or(manifest));
         entries.push(entry);
     }
-    // Plans may still use an older version of an API. An MCP server has only its current tools.
+    // Pending calls may still use an older version. It is dropped if it would start a replaced MCP server.
     let older = previous.bridge.iter().flat_map(|file| &file.skills);
     let older = older.filter(|old| {
         !entries.iter().any(|new| {
-            new.key == old.key && (new.version == old.version || matches!(old.tools, Tools::Mcp(_)))
+            let is_replaced = match (&old.tools, &new.tools) {
+                (Tools::Mcp(old), Tools::Mcp(new)) => old.server != new.server,
+                (Tools::Mcp(_), Tools::Http(_)) => true,
+                (Tools::Http(_), _) => false,
+            };
+            new.key == old.key && (new.version == old.version || is_replaced)
         })
     });
     let older: Vec<_> = older.cloned().collect();

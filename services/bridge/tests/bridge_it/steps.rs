@@ -184,3 +184,29 @@ async fn a_tool_that_changed_since_it_was_signed_is_imported_again() {
     }
     assert_eq!(calls(&begun), ["works"; 6]);
 }
+
+#[tokio::test]
+async fn a_call_that_is_pending_during_an_upgrade_still_runs() {
+    let world = World::up().await;
+    let here = world.directory.path();
+    let begun = here.join("calls");
+    let import = |version| {
+        let (out, begun) = (here.to_str().unwrap(), begun.to_str().unwrap());
+        let options = ["--install", "--skill-version", version, "--out", out];
+        world.ask(
+            &[
+                &["skill", "import", "mcp"],
+                &options[..],
+                &["sh", SERVER, begun],
+            ]
+            .concat(),
+        );
+    };
+    import("1.0.0");
+    // Without a bridge, the approved step waits for a worker.
+    let pending = approved(&world, "works").await;
+    import("1.0.1");
+    let _bridge = bridge(&world, "mcp", &here.join("faulty.bridge.json")).await;
+    assert_eq!(world.type_in(&["execution", "watch", &pending]).code, 0);
+    assert_eq!(calls(&begun), ["works"]);
+}
