@@ -24,7 +24,7 @@ type Calls = Arc<Mutex<Vec<Value>>>;
 pub struct Office {
     pub world: World,
     calls: Calls,
-    _bridge: Process,
+    bridge: Process,
 }
 
 /// One session of the identity `submitter`.
@@ -119,8 +119,15 @@ impl Office {
         Self {
             world,
             calls,
-            _bridge: bridge,
+            bridge,
         }
+    }
+
+    /// Kills every process, and starts the control plane again without the bridge.
+    pub async fn crash_and_restart(&mut self) {
+        self.bridge.kill9().await;
+        self.world.kill9().await;
+        self.world.again().await;
     }
 
     /// The arguments of all calls that reached the server.

@@ -58,8 +58,7 @@ async fn a_collected_result_or_error_is_never_returned_again() {
     assert_eq!(office.calls().len(), 11);
 
     // After a restart, intake finds the latest repetition in the log.
-    office.world.kill9().await;
-    office.world.again().await;
+    office.crash_and_restart().await;
     let agent = office.agent(0).await;
     let restarted = agent.call("office__set", json!({ "reply": error })).await;
     assert_eq!(execution(&restarted)["replayed"], Value::Null);
@@ -90,9 +89,14 @@ async fn identical_calls_share_one_approval_and_one_effect() {
     // A rejection is delivered once.
     let second = pending(&agent.call("office__send", json!({})).await);
     assert_ne!(second, first);
-    office
-        .world
-        .ask(&["execution", "reject", &second, "--reason", "not today"]);
+    office.world.ask(&[
+        "execution",
+        "reject",
+        &second,
+        "--yes",
+        "--reason",
+        "not today",
+    ]);
     let denied = patient.wait_for(&second).await;
     assert_eq!(
         (&denied["isError"], &execution(&denied)["status"]),

@@ -288,12 +288,15 @@ impl Desk {
             | "execution.pause.many"
             | "execution.resume.many"
             | "execution.retry.many" => self.blocked().await,
-            "execution.pause"
-            | "execution.abort"
-            | "execution.shutdown"
-            | "execution.signal"
-            | "execution.comment"
-            | "execution.caller.report" => self.asked_for(WAITS, &[], "running").await,
+            "execution.pause" | "execution.abort" | "execution.shutdown" | "execution.signal"
+            | "execution.comment" => self.asked_for(WAITS, &[], "running").await,
+            // Only the requester may report.
+            "execution.caller.report" => {
+                let draft: Value = serde_json::from_str(WAITS).unwrap();
+                let intent = json!({ "workspaceId": "demo", "text": "Wait", "draft": draft });
+                let submitted = self.send(&Self::post("/v1/intent.submit", &intent)).await;
+                BTreeMap::from([(EXECUTION, text(&submitted.2["executionId"]))])
+            }
             "execution.step.report" => self.called().await,
             "execution.resume" => {
                 let real = self.asked_for(WAITS, &[], "running").await;

@@ -231,7 +231,8 @@ async fn large_values_pass_in_chunks() {
     let (_, values) = setup.step(&id);
     assert!(values["output"] == inputs && values["native"][0] == inputs);
     let evidence = setup.path("evidence.json");
-    world.ask(&["evidence", "get", &id, "--output", &evidence]);
+    let written = world.type_in(&["evidence", "get", &id, "--output", &evidence]);
+    assert_eq!(written.code, 0, "{}", written.err);
     let evidence_json: Value = serde_json::from_slice(&fs::read(&evidence).unwrap()).unwrap();
     let key = evidence_json["verifier"].as_str().unwrap();
     world.ask(&["evidence", "verify", &evidence, "--key", key]);
@@ -275,7 +276,7 @@ async fn long_decimals_and_the_order_of_fields_are_kept() {
     // An agent sends and receives the same digits.
     let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     let call = format!(
-        r#"{{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{{"name":"kit_echo","arguments":{inputs}}}}}"#
+        r#"{{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{{"name":"kit__echo","arguments":{inputs}}}}}"#
     );
     let request = controlplane::api::client()
         .unwrap()

@@ -103,11 +103,8 @@ fn every_digit_arrives_or_the_number_is_refused() {
             ["NUMBER_NOT_EXACT 1 "],
             "{lost}"
         );
-        assert_eq!(
-            faults(Reader::ANSWER, lost),
-            ["NUMBER_NOT_EXACT 1 "],
-            "{lost}"
-        );
+        // Replies of workers keep such a number as a tagged string.
+        assert_eq!(faults(Reader::ANSWER, lost), [""; 0], "{lost}");
         assert_eq!(faults(Reader::FOREIGN, lost), [""; 0], "{lost}");
     }
     // C prints 0.1 and 19.99 like this, with 17 digits.

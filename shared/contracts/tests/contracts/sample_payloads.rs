@@ -298,6 +298,7 @@ fn catalogue(event: EventName) -> Value {
                 "installationId": INSTALLATION,
                 "artifactDigest": "sha256:0f1e",
                 "manifest": manifest(),
+                "loweringReason": "the tool only reads",
                 "by": ada(),
                 "requestedAt": AT,
             }),

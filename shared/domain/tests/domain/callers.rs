@@ -32,7 +32,10 @@ fn blocked() -> World {
 }
 
 fn completed() -> World {
-    let world = given(&[step("a")]).driven().when_succeeded("a");
+    let world = given(&[step("a")])
+        .driven()
+        .when_succeeded("a")
+        .when_woken(1);
     world.is(Status::Completed)
 }
 
@@ -80,7 +83,12 @@ fn a_cancelled_execution_is_joined_only_if_a_step_was_called() {
     assert!(!joins(&blocked().when(Input::Cancel("sam"))));
     let in_flight = given(&[step("a")]).driven().when(Input::Cancel("sam"));
     assert!(joins(&in_flight));
-    assert!(joins(&in_flight.when_succeeded("a").is(Status::Failed)));
+    assert!(joins(
+        &in_flight
+            .when_succeeded("a")
+            .when_woken(1)
+            .is(Status::Failed)
+    ));
 }
 
 #[test]
@@ -88,6 +96,7 @@ fn a_retry_makes_a_collected_execution_joinable_again() {
     let mut world = given(&[tried("a", 1)])
         .driven()
         .when_failed("a")
+        .when_woken(1)
         .is(Status::Failed);
     report(&mut world, Collected);
     assert!(!joins(&world));
@@ -119,7 +128,10 @@ fn a_disconnected_caller_is_shown_until_it_returns_and_changes_no_decision() {
         .when_approved("a", "ann")
         .when_woken(1)
         .then(["a started #1"]);
-    let mut world = world.when_succeeded("a").is(Status::Completed);
+    let mut world = world
+        .when_succeeded("a")
+        .when_woken(1)
+        .is(Status::Completed);
     assert_eq!(shown(&world), None);
     assert_eq!(report(&mut world, Disconnected), 0);
 }

@@ -251,6 +251,8 @@ fn the_random_histories_reach_every_kind_of_state() {
         EventName::StepAccepted,
         EventName::StepCompensated,
         EventName::StepReopened,
+        // The tests in `callers` and the simulation cover this one.
+        EventName::CallerReported,
     ];
     for name in EventName::ALL {
         let of_an_execution = name.aggregate() == contracts::subject::AggregateKind::Execution;

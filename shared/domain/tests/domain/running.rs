@@ -328,6 +328,8 @@ fn what_takes_much_memory_ends_the_run_before_all_is_proposed() {
             "c proposed: InputsKnown",
             "d proposed: InputsKnown",
             "e proposed: InputsKnown",
+            "f proposed: InputsKnown",
+            "g proposed: InputsKnown",
             "failed: STEP_FAILED",
         ]);
 }
