@@ -47,6 +47,16 @@ export interface ActionListInput {
 }
 /** What an action does to the world. */
 export type Effect = "read" | "write" | "external" | "money" | "irreversible";
+/** The part of an MCP server that an action stands for, as the server listed it. */
+export type McpListing = {
+    tool: Record<string, unknown>;
+} | {
+    prompt: Record<string, unknown>;
+} | {
+    listResources: Record<string, unknown>;
+} | {
+    readResource: Record<string, unknown>;
+};
 /** The risk a publisher declares; policy and facts can only raise it. */
 export type DeclaredRisk = "low" | "medium" | "high";
 /** One thing that a plan's step can do. */
@@ -59,6 +69,8 @@ export interface ActionSummary {
     /** Whether a worker serves it now; absent where the broker does not tell. */
     isServed?: boolean;
     labels: string[];
+    /** Set if the action was imported from an MCP server. */
+    mcp?: McpListing;
     /** JSON Schema of its output. */
     output: unknown;
     /** The publisher's word; policy may see more. */
@@ -74,6 +86,8 @@ export interface ActionListOutput {
     nextCursor?: string;
     /** opaque; compare by passing it back */
     position?: string;
+    /** The descriptions of the skills on this page. */
+    skillDescriptions?: Record<string, string>;
     /** How many there are, whatever the limit. */
     total: number;
 }
@@ -154,6 +168,8 @@ export interface ApprovalSummary {
     /** The money that it moves. */
     amount?: Amount;
     approval: OpenApproval;
+    /** When the requester disconnected, if it has not returned. Nobody may be waiting for the result. */
+    callerDisconnectedAt?: string;
     executionId: string;
     /**
      * What the action would be given, for who holds `trace.read` and `trace.payloads`, and for who asked for it.
@@ -282,6 +298,22 @@ export interface ExecutionApproveOutput {
     position?: string;
     status: Status;
     stepId: string;
+}
+/** The state of the client that submitted an execution. */
+export type CallerState = "disconnected" | "waiting" | "collected";
+/**
+ * `controlPlane.execution.caller.report`: the requester reports that it disconnected, waits again, or has collected the
+ * result. A report that does not apply to the execution's status has no effect. Not in the reference contract.
+ */
+export interface ExecutionCallerReportInput {
+    executionId: string;
+    state: CallerState;
+}
+export interface ExecutionCallerReportOutput {
+    executionId: string;
+    /** opaque; compare by passing it back */
+    position?: string;
+    status: Status;
 }
 /** `controlPlane.execution.cancel`: starts nothing more; what is in flight still ends. */
 export interface ExecutionCancelInput {
@@ -515,6 +547,11 @@ export interface StepSummary {
     nextAttemptAt?: string;
     /** The place in the plan, from 0: each step comes after those that it waits for. */
     order?: number;
+    /**
+     * Set if the step completed with an output that deviates from the action's output schema: the number of deviations.
+     * `includePayloads` lists them.
+     */
+    outputDeviations?: number;
     /** Why the verdict is what it is. */
     reasons?: string[];
     /** What a person last said of it. */
@@ -540,7 +577,11 @@ export type WaitingFor = "draft" | "start" | "approval" | "resume" | "retry" | "
 export interface ExecutionRecord {
     /** Who asked for it. */
     actor?: Actor;
+    /** When the requester disconnected, if it has not returned and the execution is unfinished. */
+    callerDisconnectedAt?: string;
     channelKey?: string;
+    /** When the requester collected the result. */
+    collectedAt?: string;
     /** What people said about it, the last fifty, oldest first. */
     comments?: Comment[];
     createdAt: string;
@@ -611,8 +652,15 @@ export interface Explained {
 }
 /** The inputs and the output of a step, as far as they are known. */
 export interface StepValues {
+    /** Where the output deviates from the action's output schema. */
+    deviations?: Finding[];
     /** The inputs with every output in its place; secrets by name. */
     inputs?: unknown;
+    /**
+     * The tool's result in its own protocol, if the worker sent one. For a step that has not completed, it is that of the
+     * last failure.
+     */
+    native?: unknown;
     output?: unknown;
     stepId: string;
 }
@@ -1103,6 +1151,8 @@ export interface IncidentResolveOutput {
     position?: string;
     resolvedAt: string;
 }
+/** Which earlier executions an identical request may join. */
+export type Join = "always" | "if_approval_required";
 /** `controlPlane.intent.submit`: an intent becomes an execution. */
 export interface IntentSubmitInput {
     /** On whose behalf; anyone but the caller needs the grant `act-as`. */
@@ -1112,6 +1162,12 @@ export interface IntentSubmitInput {
     deadlineAt?: string;
     /** A plan draft; without one, a playbook or an outside planner gives it. */
     draft?: Record<string, unknown>;
+    /**
+     * Returns the execution of the caller's last identical request, instead of a new one, while that execution is
+     * unfinished, or for 24 hours after its end while its result is not collected with `execution.caller.report`. Ignored
+     * if the request has an idempotency key.
+     */
+    join?: Join;
     /** `playbook` and `params` name a playbook of an installed skill. */
     metadata?: Record<string, unknown>;
     mode?: Mode;
@@ -1126,6 +1182,8 @@ export interface IntentSubmitInput {
 export interface IntentSubmitOutput {
     executionId: string;
     intentId: string;
+    /** Set if `join` returned the execution of an earlier request. */
+    joined?: boolean;
     /** opaque; compare by passing it back */
     position?: string;
     receivedAt: string;
@@ -1735,6 +1793,11 @@ export interface SkillManifest {
 /** `controlPlane.skill.install`: a signed manifest is checked and, if trusted, usable. */
 export interface SkillInstallInput {
     artifactDigest: string;
+    /**
+     * The reason for lowering an effect or risk, or removing a protective label, compared with an installed version.
+     * Outside development, two administrators must each send the same manifest with a reason within seven days.
+     */
+    loweringReason?: string;
     manifest: SkillManifest;
     metadata?: Record<string, unknown>;
     skillKey: string;
@@ -1880,6 +1943,10 @@ export interface Operations {
     "execution.approve": {
         input: ExecutionApproveInput;
         output: ExecutionApproveOutput;
+    };
+    "execution.caller.report": {
+        input: ExecutionCallerReportInput;
+        output: ExecutionCallerReportOutput;
     };
     "execution.cancel": {
         input: ExecutionCancelInput;

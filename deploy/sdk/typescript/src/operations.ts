@@ -70,6 +70,17 @@ export interface ActionListInput {
 /** What an action does to the world. */
 export type Effect = "read" | "write" | "external" | "money" | "irreversible";
 
+/** The part of an MCP server that an action stands for, as the server listed it. */
+export type McpListing = {
+  tool: Record<string, unknown>;
+} | {
+  prompt: Record<string, unknown>;
+} | {
+  listResources: Record<string, unknown>;
+} | {
+  readResource: Record<string, unknown>;
+};
+
 /** The risk a publisher declares; policy and facts can only raise it. */
 export type DeclaredRisk = "low" | "medium" | "high";
 
@@ -83,6 +94,8 @@ export interface ActionSummary {
   /** Whether a worker serves it now; absent where the broker does not tell. */
   isServed?: boolean;
   labels: string[];
+  /** Set if the action was imported from an MCP server. */
+  mcp?: McpListing;
   /** JSON Schema of its output. */
   output: unknown;
   /** The publisher's word; policy may see more. */
@@ -99,6 +112,8 @@ export interface ActionListOutput {
   nextCursor?: string;
   /** opaque; compare by passing it back */
   position?: string;
+  /** The descriptions of the skills on this page. */
+  skillDescriptions?: Record<string, string>;
   /** How many there are, whatever the limit. */
   total: number;
 }
@@ -189,6 +204,8 @@ export interface ApprovalSummary {
   /** The money that it moves. */
   amount?: Amount;
   approval: OpenApproval;
+  /** When the requester disconnected, if it has not returned. Nobody may be waiting for the result. */
+  callerDisconnectedAt?: string;
   executionId: string;
   /**
    * What the action would be given, for who holds `trace.read` and `trace.payloads`, and for who asked for it.
@@ -330,6 +347,25 @@ export interface ExecutionApproveOutput {
   position?: string;
   status: Status;
   stepId: string;
+}
+
+/** The state of the client that submitted an execution. */
+export type CallerState = "disconnected" | "waiting" | "collected";
+
+/**
+ * `controlPlane.execution.caller.report`: the requester reports that it disconnected, waits again, or has collected the
+ * result. A report that does not apply to the execution's status has no effect. Not in the reference contract.
+ */
+export interface ExecutionCallerReportInput {
+  executionId: string;
+  state: CallerState;
+}
+
+export interface ExecutionCallerReportOutput {
+  executionId: string;
+  /** opaque; compare by passing it back */
+  position?: string;
+  status: Status;
 }
 
 /** `controlPlane.execution.cancel`: starts nothing more; what is in flight still ends. */
@@ -595,6 +631,11 @@ export interface StepSummary {
   nextAttemptAt?: string;
   /** The place in the plan, from 0: each step comes after those that it waits for. */
   order?: number;
+  /**
+   * Set if the step completed with an output that deviates from the action's output schema: the number of deviations.
+   * `includePayloads` lists them.
+   */
+  outputDeviations?: number;
   /** Why the verdict is what it is. */
   reasons?: string[];
   /** What a person last said of it. */
@@ -623,7 +664,11 @@ export type WaitingFor =
 export interface ExecutionRecord {
   /** Who asked for it. */
   actor?: Actor;
+  /** When the requester disconnected, if it has not returned and the execution is unfinished. */
+  callerDisconnectedAt?: string;
   channelKey?: string;
+  /** When the requester collected the result. */
+  collectedAt?: string;
   /** What people said about it, the last fifty, oldest first. */
   comments?: Comment[];
   createdAt: string;
@@ -699,8 +744,15 @@ export interface Explained {
 
 /** The inputs and the output of a step, as far as they are known. */
 export interface StepValues {
+  /** Where the output deviates from the action's output schema. */
+  deviations?: Finding[];
   /** The inputs with every output in its place; secrets by name. */
   inputs?: unknown;
+  /**
+   * The tool's result in its own protocol, if the worker sent one. For a step that has not completed, it is that of the
+   * last failure.
+   */
+  native?: unknown;
   output?: unknown;
   stepId: string;
 }
@@ -1239,6 +1291,9 @@ export interface IncidentResolveOutput {
   resolvedAt: string;
 }
 
+/** Which earlier executions an identical request may join. */
+export type Join = "always" | "if_approval_required";
+
 /** `controlPlane.intent.submit`: an intent becomes an execution. */
 export interface IntentSubmitInput {
   /** On whose behalf; anyone but the caller needs the grant `act-as`. */
@@ -1248,6 +1303,12 @@ export interface IntentSubmitInput {
   deadlineAt?: string;
   /** A plan draft; without one, a playbook or an outside planner gives it. */
   draft?: Record<string, unknown>;
+  /**
+   * Returns the execution of the caller's last identical request, instead of a new one, while that execution is
+   * unfinished, or for 24 hours after its end while its result is not collected with `execution.caller.report`. Ignored
+   * if the request has an idempotency key.
+   */
+  join?: Join;
   /** `playbook` and `params` name a playbook of an installed skill. */
   metadata?: Record<string, unknown>;
   mode?: Mode;
@@ -1263,6 +1324,8 @@ export interface IntentSubmitInput {
 export interface IntentSubmitOutput {
   executionId: string;
   intentId: string;
+  /** Set if `join` returned the execution of an earlier request. */
+  joined?: boolean;
   /** opaque; compare by passing it back */
   position?: string;
   receivedAt: string;
@@ -1941,6 +2004,11 @@ export interface SkillManifest {
 /** `controlPlane.skill.install`: a signed manifest is checked and, if trusted, usable. */
 export interface SkillInstallInput {
   artifactDigest: string;
+  /**
+   * The reason for lowering an effect or risk, or removing a protective label, compared with an installed version.
+   * Outside development, two administrators must each send the same manifest with a reason within seven days.
+   */
+  loweringReason?: string;
   manifest: SkillManifest;
   metadata?: Record<string, unknown>;
   skillKey: string;
@@ -2080,6 +2148,7 @@ export interface Operations {
   "evidence.get": { input: EvidenceGetInput; output: EvidenceGetOutput };
   "execution.abort": { input: ExecutionAbortInput; output: ExecutionAbortOutput };
   "execution.approve": { input: ExecutionApproveInput; output: ExecutionApproveOutput };
+  "execution.caller.report": { input: ExecutionCallerReportInput; output: ExecutionCallerReportOutput };
   "execution.cancel": { input: ExecutionCancelInput; output: ExecutionCancelOutput };
   "execution.cancel.many": { input: ExecutionCancelManyInput; output: ExecutionCancelManyOutput };
   "execution.comment": { input: ExecutionCommentInput; output: ExecutionCommentOutput };

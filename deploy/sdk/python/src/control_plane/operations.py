@@ -75,6 +75,33 @@ class ActionListInput(TypedDict):
 # What an action does to the world.
 Effect = Literal["read", "write", "external", "money", "irreversible"]
 
+
+class McpListing1(TypedDict):
+    """A tool, without the name, description and input schema that the action already has."""
+
+    tool: dict[str, Any]
+
+
+class McpListing2(TypedDict):
+    """A prompt."""
+
+    prompt: dict[str, Any]
+
+
+class McpListing3(TypedDict):
+    """The request `resources/list`."""
+
+    listResources: dict[str, Any]
+
+
+class McpListing4(TypedDict):
+    """The request `resources/read`."""
+
+    readResource: dict[str, Any]
+
+
+McpListing = McpListing1 | McpListing2 | McpListing3 | McpListing4
+
 # The risk a publisher declares; policy and facts can only raise it.
 DeclaredRisk = Literal["low", "medium", "high"]
 
@@ -90,6 +117,8 @@ class ActionSummary(TypedDict):
     # Whether a worker serves it now; absent where the broker does not tell.
     isServed: NotRequired[bool]
     labels: list[str]
+    # Set if the action was imported from an MCP server.
+    mcp: NotRequired[McpListing]
     # JSON Schema of its output.
     output: Any
     # The publisher's word; policy may see more.
@@ -106,6 +135,8 @@ class ActionListOutput(TypedDict):
     nextCursor: NotRequired[str]
     # opaque; compare by passing it back
     position: NotRequired[str]
+    # The descriptions of the skills on this page.
+    skillDescriptions: NotRequired[dict[str, str]]
     # How many there are, whatever the limit.
     total: int
 
@@ -201,6 +232,8 @@ class ApprovalSummary(TypedDict):
     # The money that it moves.
     amount: NotRequired[Amount]
     approval: OpenApproval
+    # When the requester disconnected, if it has not returned. Nobody may be waiting for the result.
+    callerDisconnectedAt: NotRequired[str]
     executionId: str
     # What the action would be given, for who holds `trace.read` and `trace.payloads`, and for who asked for it.
     inputs: NotRequired[Any]
@@ -336,6 +369,25 @@ class ExecutionApproveOutput(TypedDict):
     position: NotRequired[str]
     status: Status
     stepId: str
+
+# The state of the client that submitted an execution.
+CallerState = Literal["disconnected", "waiting", "collected"]
+
+
+class ExecutionCallerReportInput(TypedDict):
+    """`controlPlane.execution.caller.report`: the requester reports that it disconnected, waits again, or has collected
+    the result. A report that does not apply to the execution's status has no effect. Not in the reference
+    contract."""
+
+    executionId: str
+    state: CallerState
+
+
+class ExecutionCallerReportOutput(TypedDict):
+    executionId: str
+    # opaque; compare by passing it back
+    position: NotRequired[str]
+    status: Status
 
 
 class ExecutionCancelInput(TypedDict):
@@ -608,6 +660,9 @@ class StepSummary(TypedDict):
     nextAttemptAt: NotRequired[str]
     # The place in the plan, from 0: each step comes after those that it waits for.
     order: NotRequired[int]
+    # Set if the step completed with an output that deviates from the action's output schema: the number of deviations.
+    # `includePayloads` lists them.
+    outputDeviations: NotRequired[int]
     # Why the verdict is what it is.
     reasons: NotRequired[list[str]]
     # What a person last said of it.
@@ -636,7 +691,11 @@ class ExecutionRecord(TypedDict):
 
     # Who asked for it.
     actor: NotRequired[Actor]
+    # When the requester disconnected, if it has not returned and the execution is unfinished.
+    callerDisconnectedAt: NotRequired[str]
     channelKey: NotRequired[str]
+    # When the requester collected the result.
+    collectedAt: NotRequired[str]
     # What people said about it, the last fifty, oldest first.
     comments: NotRequired[list[Comment]]
     createdAt: str
@@ -711,8 +770,13 @@ class Explained(TypedDict):
 class StepValues(TypedDict):
     """The inputs and the output of a step, as far as they are known."""
 
+    # Where the output deviates from the action's output schema.
+    deviations: NotRequired[list[Finding]]
     # The inputs with every output in its place; secrets by name.
     inputs: NotRequired[Any]
+    # The tool's result in its own protocol, if the worker sent one. For a step that has not completed, it is that of
+    # the last failure.
+    native: NotRequired[Any]
     output: NotRequired[Any]
     stepId: str
 
@@ -1218,6 +1282,9 @@ class IncidentResolveOutput(TypedDict):
     position: NotRequired[str]
     resolvedAt: str
 
+# Which earlier executions an identical request may join.
+Join = Literal["always", "if_approval_required"]
+
 
 class IntentSubmitInput(TypedDict):
     """`controlPlane.intent.submit`: an intent becomes an execution."""
@@ -1229,6 +1296,10 @@ class IntentSubmitInput(TypedDict):
     deadlineAt: NotRequired[str]
     # A plan draft; without one, a playbook or an outside planner gives it.
     draft: NotRequired[dict[str, Any]]
+    # Returns the execution of the caller's last identical request, instead of a new one, while that execution is
+    # unfinished, or for 24 hours after its end while its result is not collected with `execution.caller.report`.
+    # Ignored if the request has an idempotency key.
+    join: NotRequired[Join]
     # `playbook` and `params` name a playbook of an installed skill.
     metadata: NotRequired[dict[str, Any]]
     mode: NotRequired[Mode]
@@ -1244,6 +1315,8 @@ class IntentSubmitInput(TypedDict):
 class IntentSubmitOutput(TypedDict):
     executionId: str
     intentId: str
+    # Set if `join` returned the execution of an earlier request.
+    joined: NotRequired[bool]
     # opaque; compare by passing it back
     position: NotRequired[str]
     receivedAt: str
@@ -1899,6 +1972,9 @@ class SkillInstallInput(TypedDict):
     """`controlPlane.skill.install`: a signed manifest is checked and, if trusted, usable."""
 
     artifactDigest: str
+    # The reason for lowering an effect or risk, or removing a protective label, compared with an installed version.
+    # Outside development, two administrators must each send the same manifest with a reason within seven days.
+    loweringReason: NotRequired[str]
     manifest: SkillManifest
     metadata: NotRequired[dict[str, Any]]
     skillKey: str
@@ -2064,6 +2140,11 @@ class Asks:
     def ask(
         self, operation: Literal["execution.approve"], input: ExecutionApproveInput
     ) -> ExecutionApproveOutput: ...
+
+    @overload
+    def ask(
+        self, operation: Literal["execution.caller.report"], input: ExecutionCallerReportInput
+    ) -> ExecutionCallerReportOutput: ...
 
     @overload
     def ask(
@@ -2325,6 +2406,11 @@ class AsksAsync:
     async def ask(
         self, operation: Literal["execution.approve"], input: ExecutionApproveInput
     ) -> ExecutionApproveOutput: ...
+
+    @overload
+    async def ask(
+        self, operation: Literal["execution.caller.report"], input: ExecutionCallerReportInput
+    ) -> ExecutionCallerReportOutput: ...
 
     @overload
     async def ask(
