@@ -139,7 +139,8 @@ async fn take(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
         // If the acknowledgement fails because the server was just killed, the message is delivered again.
         let _ = delivery.handle.ack().await;
     }
-    deliveries.stop().await.unwrap();
+    // Returning undelivered messages can time out for the same reason.
+    let _ = deliveries.stop().await;
     seen
 }
 
