@@ -240,7 +240,8 @@ impl<'a> Importer<'a, '_> {
             _ => (Effect::External, DeclaredRisk::Medium),
         };
         let takes_key = effect != Effect::Read && inputs.takes_idempotency_key;
-        let is_idempotent = takes_key || matches!(operation.method, "put" | "delete");
+        // Without a key, a repeated DELETE would report a failure although the first one succeeded.
+        let is_idempotent = takes_key || operation.method == "put";
         let texts = ["summary", "description"].map(|field| operation.node.text(field));
         let description = texts.into_iter().flatten().find(|text| !text.is_empty());
         let mut definition = ActionDefinition {
@@ -254,7 +255,6 @@ impl<'a> Importer<'a, '_> {
             mcp: None,
             visible: BTreeMap::new(),
             timeout_ms: None,
-            // Without a key, a repeated DELETE would fail because there is nothing left to delete.
             retry: takes_key.then(RetryPolicy::default),
             remembers_keys: is_idempotent.then_some(true),
         };

@@ -63,6 +63,10 @@ pub fn of_response(received: &Received, action: &HttpAction, secrets: &Secrets) 
     }
     let message = summary(status, output.as_ref());
     match status {
+        // Only the executor may repeat a write, because a cancellation or a hold may have come in between.
+        StatusCode::TOO_MANY_REQUESTS if action.response.is_some() && !action.is_safe() => {
+            Failure::transient("API_BUSY", message).into()
+        }
         StatusCode::TOO_MANY_REQUESTS => Outcome::Busy {
             failure: Failure::transient("API_BUSY", message),
             retry_after: outbound::retry_after(&received.headers),

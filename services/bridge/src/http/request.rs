@@ -104,7 +104,7 @@ fn headers(action: &HttpAction, call: &Call) -> Result<HeaderMap, String> {
         }
     }
     let cookies = parameters(action, &call.inputs, Place::Cookie)
-        .flat_map(|(_, it, value)| style::pairs(&it.name, &value, &it.encoding, Escape::Reserved));
+        .flat_map(|(_, it, value)| style::pairs(&it.name, &value, &it.encoding, Escape::Cookie));
     let cookies = style::join_pairs(cookies.collect(), "; ");
     let token = call.token.as_ref().filter(|_| action.reports_later);
     for (name, value) in [

@@ -22,6 +22,7 @@ use contracts::{
     progress::StepProgress,
     registry::OperationName,
 };
+use domain::execution::intake::{Door, keyed_id};
 use futures::{Stream, StreamExt as _, stream};
 use rmcp::{
     ErrorData, RoleServer,
@@ -127,12 +128,16 @@ impl Request {
         if has_plan_syntax(&inputs) {
             inputs = json!({ "$literal": inputs });
         }
-        // The plan names the version that was described to the caller.
-        let uses = format!("{}@{}/{}", action.skill_key, action.version, action.action);
-        let draft = json!({ "steps": [{ "id": STEP, "uses": uses, "with": inputs }] });
+        // The draft names no version, so a call stays identical when its skill is upgraded.
+        let mut draft = json!({ "steps": [{ "id": STEP, "uses": action.uses, "with": inputs }] });
         let repetition = match call_id {
             _ if action.effect == Effect::Read => Repetition::Joins(Join::IfApprovalRequired),
-            Some(id) => Repetition::keyed("mcp", &json!({ "draft": draft, "callId": id }))?,
+            Some(id) => {
+                if let Some(pinned) = self.pinned_draft(action, &draft, &id).await? {
+                    draft = pinned;
+                }
+                Repetition::Keyed(call_key(&draft, &id)?)
+            }
             None => Repetition::Joins(Join::Always),
         };
         self.submit(Intent {
@@ -143,6 +148,37 @@ impl Request {
             patience: Patience::Tool,
         })
         .await
+    }
+
+    /// The draft with the action's version, if a call with this key is stored in that form. Earlier releases
+    /// wrote it so.
+    async fn pinned_draft(
+        &self,
+        action: &ActionSummary,
+        draft: &Value,
+        call_id: &Value,
+    ) -> Result<Option<Value>, ErrorData> {
+        let mut pinned = draft.clone();
+        if let Some(uses) = pinned.pointer_mut("/steps/0/uses") {
+            *uses = json!(format!(
+                "{}@{}/{}",
+                action.skill_key, action.version, action.action
+            ));
+        }
+        let (api, key) = (&self.api, call_key(&pinned, call_id)?);
+        let input = GetInput {
+            execution_id: keyed_id(&api.workspace, Door::Http, api.principal.as_str(), &key),
+            include_payloads: None,
+            at_least: None,
+        };
+        match api
+            .ask::<GetOutput>(OperationName::ExecutionGet, &input)
+            .await
+        {
+            Ok(_) => Ok(Some(pinned)),
+            Err(Failure::Refused(refusal)) if refusal.status == 404 => Ok(None),
+            Err(failure) => Err(protocol_error(&failure)),
+        }
     }
 
     /// Submits an intent and waits for its outcome.
@@ -378,17 +414,15 @@ impl Request {
     }
 }
 
-impl Repetition {
-    /// The key of a request with a [`CALL_ID`]. The control plane keeps the keys of each caller apart.
-    pub fn keyed(prefix: &str, request: &Value) -> Result<Self, ErrorData> {
-        let digest = Digest::of_json(request);
-        let invalid =
-            |error| ErrorData::invalid_params(format!("invalid arguments: {error}"), None);
-        Ok(Self::Keyed(format!(
-            "{prefix}-{}",
-            digest.map_err(invalid)?
-        )))
-    }
+/// The idempotency key of a request with a [`CALL_ID`]. The control plane keeps the keys of each caller apart.
+pub fn key(prefix: &str, request: &Value) -> Result<String, ErrorData> {
+    let digest = Digest::of_json(request);
+    let invalid = |error| ErrorData::invalid_params(format!("invalid arguments: {error}"), None);
+    Ok(format!("{prefix}-{}", digest.map_err(invalid)?))
+}
+
+fn call_key(draft: &Value, call_id: &Value) -> Result<String, ErrorData> {
+    key("mcp", &json!({ "draft": draft, "callId": call_id }))
 }
 
 /// Removes the [`CALL_ID`]. Models send `null` or an empty string for a field that they do not need.

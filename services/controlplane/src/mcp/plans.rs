@@ -17,7 +17,7 @@ use rmcp::{
 use serde_json::{Map, Value, json};
 
 use super::{
-    call::{CALL_ID, Intent, Outcome, Patience, Repetition, Request, take_call_id},
+    call::{CALL_ID, Intent, Outcome, Patience, Repetition, Request, key, take_call_id},
     catalogue,
     result::{self, Response},
 };
@@ -154,7 +154,7 @@ async fn submit(
         Some(id) => {
             let mut keyed = arguments.clone();
             keyed.insert(CALL_ID.to_owned(), id);
-            Repetition::keyed("mcp-plan", &Value::Object(keyed))?
+            Repetition::Keyed(key("mcp-plan", &Value::Object(keyed))?)
         }
         None => Repetition::Joins(Join::Always),
     };

@@ -56,7 +56,7 @@ impl Response<'_> {
             result.content.push(ContentBlock::text(format!(
                 "Note from the control plane: this is the replayed result of an identical earlier call \
                  (execution {}, finished at {}). The tool was NOT called again, so later changes are not \
-                 reflected. If you need it to run again now, repeat the call.",
+                 reflected. If you need it to run again now, repeat the call, with a new `_callId` if it has one.",
                 self.output.execution.execution_id, self.output.execution.updated_at
             )));
         }

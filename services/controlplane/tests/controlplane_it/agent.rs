@@ -24,6 +24,7 @@ type Calls = Arc<Mutex<Vec<Value>>>;
 pub struct Office {
     pub world: World,
     calls: Calls,
+    url: String,
     bridge: Process,
 }
 
@@ -119,8 +120,25 @@ impl Office {
         Self {
             world,
             calls,
+            url,
             bridge,
         }
+    }
+
+    /// Installs the tools again as version 2.0.0.
+    pub fn upgrade(&self) {
+        let out = self.world.directory.path().to_str().unwrap();
+        let options = [
+            "--private",
+            "--install",
+            "--skill-version",
+            "2.0.0",
+            "--out",
+            out,
+            &self.url,
+        ];
+        self.world
+            .ask(&[&["skill", "import", "mcp"], &options[..]].concat());
     }
 
     /// Kills every process, and starts the control plane again without the bridge.

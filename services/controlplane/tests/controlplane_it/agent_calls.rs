@@ -1,5 +1,6 @@
 //! Tool calls through `/mcp`, together with approvals, corrections, holds, restarts and replay.
 
+use contracts::canonical::Digest;
 use futures::future::join_all;
 use serde_json::{Value, json};
 
@@ -227,4 +228,41 @@ async fn a_plan_may_be_a_string_that_names_tools_and_runs_again_once_collected()
     let invalid = agent.wait_for("latest").await;
     assert_eq!(invalid["isError"], true);
     contains(&invalid["content"][0], "invalid execution id `latest`");
+}
+
+#[tokio::test]
+async fn an_upgrade_repeats_no_call() {
+    let office = Office::open().await;
+    let agent = office.agent(0).await;
+
+    // Release 77b665e stored a call with a key in this form.
+    let draft = json!({ "steps": [{ "id": "call", "uses": "office@1.0.0/send", "with": {} }] });
+    let key = Digest::of_json(&json!({ "draft": draft, "callId": "old" })).unwrap();
+    let (draft, key) = (draft.to_string(), format!("mcp-{key}"));
+    let text = "An agent calls `office/send`.";
+    let old = office
+        .world
+        .submit(&[text, "--draft", &draft, "--channel", "mcp", "--key", &key]);
+    assert_eq!(
+        pending(
+            &agent
+                .call("office__send", json!({ "_callId": "old" }))
+                .await
+        ),
+        old
+    );
+
+    let calls = [json!({}), json!({ "_callId": "new" })];
+    let all = async || {
+        let results = join_all(
+            calls
+                .iter()
+                .map(|it| agent.call("office__send", it.clone())),
+        )
+        .await;
+        results.iter().map(pending).collect::<Vec<_>>()
+    };
+    let before = all().await;
+    office.upgrade();
+    assert_eq!(all().await, before);
 }

@@ -1,7 +1,7 @@
 //! The parameter styles of OpenAPI, which extend the expansions of RFC 6570.
 
 use contracts::canonical::decimal;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
 use crate::file::{Encoding, Style};
@@ -28,11 +28,15 @@ const STRUCTURAL: &AsciiSet = &RESERVED
     .remove(b',')
     .remove(b';');
 
+/// The characters that a cookie value cannot contain (RFC 6265). Servers do not decode any others.
+const COOKIE: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b',').add(b';').add(b'\\');
+
 /// How names and values are escaped. The delimiters between them are not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Escape {
     Reserved,
     Structural,
+    Cookie,
     Nothing,
 }
 
@@ -49,6 +53,7 @@ impl Escape {
         match self {
             Self::Reserved => utf8_percent_encode(text, RESERVED).to_string(),
             Self::Structural => utf8_percent_encode(text, STRUCTURAL).to_string(),
+            Self::Cookie => utf8_percent_encode(text, COOKIE).to_string(),
             Self::Nothing => text.to_owned(),
         }
     }

@@ -75,7 +75,7 @@ async fn values_cannot_change_the_structure_of_a_request() {
     );
     for (name, value) in [
         ("x-reason", "1,2"),
-        ("cookie", "session=x%3B%20y%3Dz"),
+        ("cookie", "session=x%3B%20y=z"),
         ("content-length", "0"),
         ("accept", "*/*"),
         ("idempotency-key", "key"),

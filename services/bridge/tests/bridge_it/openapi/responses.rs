@@ -29,6 +29,7 @@ fn respond(request: &Recorded) -> axum::response::Response {
             b"[1851234567890123457]",
         ),
         "page" => (200, ("link", "</page?after=7>; rel=\"next\""), b""),
+        "busy" => (429, ("retry-after", "1"), b""),
         "created" => (303, ("location", "/page"), b""),
         "moved" => (302, ("location", "/latin"), b""),
         "away" => (302, ("location", "https://other.example/?signature=1"), b""),
@@ -147,4 +148,15 @@ async fn an_echoed_credential_is_masked() {
             .message
             .ends_with("Bearer [REDACTED]")
     );
+}
+
+#[tokio::test]
+async fn a_rate_limited_write_is_left_to_the_executor() {
+    let api = attached("post", Options::default()).await;
+    let busy = failure(&api, "busy").await;
+    assert_eq!(
+        (&*busy.code, busy.retryable, busy.may_have_been_done),
+        ("API_BUSY", true, false)
+    );
+    assert_eq!(api.recorded.lock().unwrap().len(), 1);
 }
