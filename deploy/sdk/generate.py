@@ -175,6 +175,8 @@ def python(api: Schema) -> str:
     asked = operations(api)
     lines = [
         '"""The operations of the API with their inputs and outputs.', "", ORIGIN, '"""', "",
+        "# Each overload has its own literal, so mypy need not compare all pairs for overlap.",
+        '# mypy: disable-error-code="performance-limit"', "",
         "from __future__ import annotations", "", "from typing import Any, Literal, NotRequired, TypedDict, overload",
     ]  # fmt: skip
 

@@ -3,6 +3,9 @@
 Written by deploy/sdk/generate.py from schemas/http/openapi.json.
 """
 
+# Each overload has its own literal, so mypy need not compare all pairs for overlap.
+# mypy: disable-error-code="performance-limit"
+
 from __future__ import annotations
 
 from typing import Any, Literal, NotRequired, TypedDict, overload
