@@ -13,6 +13,10 @@ pub const RESULT_BYTES_MAX: usize = 2 * INPUT_BYTES_MAX;
 /// for all other fields.
 pub const REQUEST_BYTES_MAX: usize = INPUT_BYTES_MAX + MIB;
 
-/// The maximum number of JSON values in such a request. It bounds memory, because a small value
-/// takes up to fifty times its size as JSON.
+/// The maximum number of JSON values in such a request. Planner and verifier visit each value several
+/// times, and serve no other execution meanwhile.
+pub const INPUT_VALUES_MAX: usize = 250_000;
+
+/// The maximum number of JSON values in a result. It bounds memory, because a small value takes up to
+/// fifty times its size as JSON.
 pub const VALUES_MAX: usize = 1_000_000;

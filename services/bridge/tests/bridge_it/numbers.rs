@@ -33,14 +33,14 @@ async fn echoes(server: Value) {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let server = serde_json::from_value(server).unwrap();
     let offered = import::ask(server, import::Timeouts::default()).await;
-    let served = Served::with(offered.unwrap().found.tools).await;
+    let bridge = Served::with(offered.unwrap().found.tools).await;
     let inputs = Reader::LARGE_INPUT.value(NUMBERS.as_bytes()).unwrap();
-    let reply = served.call_with("echo", inputs, Duration::from_secs(30));
+    let reply = bridge.call_with("echo", inputs, Duration::from_secs(30));
     match reply.await {
         Reply::Output(output) => assert_eq!(decimal::untag(&output.to_string()), NUMBERS),
         reply => panic!("{reply:?}"),
     }
-    served.done().await;
+    bridge.done().await;
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ use serde_json::{Map, Number, Value};
 
 use self::places::Fault;
 use super::decimal;
-use crate::size::VALUES_MAX;
+use crate::size::{INPUT_VALUES_MAX, VALUES_MAX};
 
 mod cause;
 pub mod places;
@@ -72,7 +72,7 @@ impl Reader {
 
     /// Limits for requests and files that carry the inputs or the output of a step.
     pub const LARGE_INPUT: Self = Self {
-        values_max: VALUES_MAX,
+        values_max: INPUT_VALUES_MAX,
         digits: Digits::Tagged,
         ..Self::INPUT
     };

@@ -332,7 +332,11 @@ export function happening({ event, data }: Moment): string {
     case 'execution.signalled':
       return `sent ${String(data.name)}`;
     case 'execution.caller.reported':
-      return data.state === 'collected' ? 'collected the result' : data.state === 'waiting' ? 'reconnected' : 'disconnected';
+      return data.state === 'collected'
+        ? 'collected the result'
+        : data.state === 'waiting'
+          ? 'reconnected'
+          : 'disconnected';
     case 'execution.commented':
       return data.text === undefined ? 'commented' : `said: ${String(data.text)}`;
     case 'execution.step.proposed':
