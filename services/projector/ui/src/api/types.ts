@@ -115,6 +115,7 @@ export interface ExecutionRecord {
   createdAt: string;
   updatedAt: string;
   actor?: { id: string; type: string; via?: string | null } | null;
+  callerDisconnectedAt?: string | null;
   channelKey?: string | null;
   schedule?: { id: string; at: string; after?: string | null } | null;
   deadlineAt?: string | null;

@@ -9,6 +9,7 @@ import { actionName, voters } from '../model/words';
 import { Ballot, Inputs } from '../parts/ballot';
 import { Deputies, useShift } from '../parts/deputies';
 import { Dialog } from '../parts/dialog';
+import { Disconnected } from '../parts/disconnected';
 import { Empty, Trouble, useLoad, useThrottled, Waiting } from '../parts/load';
 import { Line, Reasons, Said } from '../parts/said';
 import { countWaiting, waitingForMe } from '../parts/shell';
@@ -306,11 +307,7 @@ function Request({ item, fate, setFate, isSelected, toggle, again }: RequestProp
               </span>
             )}
           </p>
-          {item.callerDisconnectedAt && (
-            <div class="alike">
-              The caller disconnected <Age at={item.callerDisconnectedAt} /> ago and may never see the result.
-            </div>
-          )}
+          <Disconnected at={item.callerDisconnectedAt} />
           {alike.length > 0 && <Alike steps={alike} />}
         </section>
       </div>

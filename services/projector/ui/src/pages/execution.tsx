@@ -7,6 +7,7 @@ import { clock } from '../model/time';
 import { happening, sentence, standingOf } from '../model/words';
 import { Comments } from '../parts/comments';
 import { Deeds } from '../parts/deeds';
+import { Disconnected } from '../parts/disconnected';
 import { Events } from '../parts/events';
 import { Explained } from '../parts/explained';
 import { Empty, Trouble, useLoad, Waiting } from '../parts/load';
@@ -132,6 +133,7 @@ export function Execution({ id }: { id: string }) {
           <Message text={words} />
         </p>
       ))}
+      {!isPast && isLive && <Disconnected at={record.value?.callerDisconnectedAt} />}
       {!isPast && explanation && (isLive || explanation.some(({ next }) => next)) && (
         <div class="why">
           <Explained items={explanation} end={tone} />
