@@ -245,7 +245,11 @@ fn execution(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut R
         }
     };
     let open = open_blocks(known);
-    let last = aggregate.events.last();
+    // Collecting a result does not update its execution.
+    let last = aggregate
+        .events
+        .iter()
+        .rfind(|it| !it.event.is_collection());
     let told = record::record(known);
     executions.insert(
         [workspace(), id()],
@@ -375,6 +379,7 @@ fn error_code(known: &Known, events: &[&Recorded]) -> Option<&'static str> {
                 | Event::StepResolved(_)
                 | Event::StepCorrected(_)
                 | Event::StepReopened(_)
+                | Event::CallerReported(_)
         )
     });
     let last = last.filter(|_| known.is_ended())?;
