@@ -188,24 +188,28 @@ async fn an_agent_learns_of_holds_and_corrections() {
         sent
     );
 
-    office.world.ask(&[
+    office.approve(&sent);
+    let result = patient.wait_for(&sent).await;
+    assert_eq!(result["content"][0], text("call 1"));
+    contains(&result["content"][1], r#"{"to":"team"}"#);
+
+    // The hold precedes the call, because a step may start on facts that are up to a second old.
+    let place = [
         "hold",
         "place",
         "--skill",
         "office",
         "--reason",
         "maintenance",
-    ]);
-    office.approve(&sent);
-    let held = agent.call("office__send", json!({ "to": "all" })).await;
+    ];
+    office.world.ask(&place);
+    let held = agent.call("office__set", json!({})).await;
     contains(&held["content"][0], "maintenance");
-    assert_eq!(office.calls().len(), 0);
+    assert_eq!(office.calls(), [json!({ "to": "team" })]);
 
     office.world.ask(&["hold", "lift", "--skill", "office"]);
-    let result = patient.wait_for(&sent).await;
-    assert_eq!(result["content"][0], text("call 1"));
-    contains(&result["content"][1], r#"{"to":"team"}"#);
-    assert_eq!(office.calls(), [json!({ "to": "team" })]);
+    let result = patient.wait_for(&pending(&held)).await;
+    assert_eq!(result["content"][0], text("call 2"));
     office.replays_without_differences();
 }
 
