@@ -69,8 +69,8 @@ groups:
         for: 3m
         labels: { severity: page }
         annotations:
-          summary: "Steps wait for a worker that is not there, and fail after 15 minutes"
-          action: "`controlplane doctor` names the skills that nobody serves. Start their workers, and the steps go on by themselves."
+          summary: "Steps wait for a missing worker or an unreachable tool, and fail within 15 minutes"
+          action: "`controlplane doctor` lists the skills without a worker, and `controlplane execution get` shows what a step waits for. Start the worker or the tool, and the steps resume automatically."
 
       - alert: ControlPlaneApprovalsExpire
         expr: sum(increase(control_plane_executions_failed_total{code="APPROVAL_EXPIRED"}[1h])) > 0

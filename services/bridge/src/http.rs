@@ -15,17 +15,14 @@ use std::{collections::BTreeMap, time::Duration};
 
 use contracts::ids::ActionName;
 use reqwest::{Request, StatusCode, Url, header::LOCATION};
-use tokio::time::{Instant, sleep, timeout_at};
-use worker::{Call, Failure, Reply, Response};
+use tokio::time::{Instant, timeout_at};
+use worker::{Call, Failure, Reply, Response, Unavailable};
 
-use self::{outcome::Outcome, response::Received};
+use self::{outcome::Unanswered, response::Received};
 use crate::{
     file::{HttpAction, HttpApi, Unusable},
     remote::{Connection, Credentials},
 };
-
-/// The shortest pause before a request is sent again, whatever the API specifies.
-const RETRY_AFTER_MIN: Duration = Duration::from_secs(1);
 
 /// The most redirects that one read follows.
 const REDIRECTS_MAX: usize = 5;
@@ -61,12 +58,11 @@ impl Api {
         Ok(Self { operations })
     }
 
-    /// Calls the operation of an action and reports the outcome within the given time. If the API
-    /// requests a pause and there is time, the same request is sent again after it.
+    /// Calls the operation of an action and reports the outcome within the given time. The bridge never
+    /// waits for the API: only the control plane knows whether a call was cancelled or held in the meantime.
     pub async fn call(&self, call: &Call, within: Duration) -> Response {
         let failed = |code, message| Reply::Error(Failure::permanent(code, message)).into();
-        let name = call.action.parse::<ActionName>().ok();
-        let Some(operation) = name.and_then(|name| self.operations.get(&name)) else {
+        let Some(operation) = self.operation(&call.action) else {
             let message = format!("this bridge has no operation for `{}`", call.action);
             return failed("NOT_SERVED", message);
         };
@@ -74,35 +70,30 @@ impl Api {
             Ok(request) => request,
             Err(reason) => return failed("INVALID_INPUT", reason),
         };
-        let deadline = Instant::now() + within;
-        loop {
-            let secrets = operation.connection.secrets();
-            let outcome = match operation.attempt(&request, deadline).await {
-                Ok(received) => outcome::of_response(&received, &operation.action, secrets),
-                Err(outcome) => outcome,
-            };
-            match outcome {
-                Outcome::Final(response) => return response,
-                Outcome::Busy {
-                    failure,
-                    retry_after,
-                } => {
-                    let left = deadline.saturating_duration_since(Instant::now());
-                    let pause = retry_after.map(|pause| pause.max(RETRY_AFTER_MIN));
-                    let Some(pause) = pause.filter(|pause| *pause < left) else {
-                        return Reply::Error(failure).into();
-                    };
-                    sleep(pause).await;
-                }
+        let secrets = operation.connection.secrets();
+        match operation.attempt(&request, Instant::now() + within).await {
+            Ok(received) => outcome::of_response(&received, &operation.action, secrets),
+            Err(Unanswered::Failed(failure)) => Reply::Error(failure).into(),
+            Err(Unanswered::Unreachable(failure)) => {
+                Response::unavailable(failure, Unavailable::default())
             }
         }
+    }
+
+    /// Returns whether an action's method has no effect by definition.
+    pub fn is_read(&self, action: &str) -> bool {
+        self.operation(action).is_some_and(|it| it.action.is_safe())
+    }
+
+    fn operation(&self, action: &str) -> Option<&Operation> {
+        self.operations.get(&action.parse::<ActionName>().ok()?)
     }
 }
 
 impl Operation {
     /// Sends a request, again if its credentials have expired, and follows the redirects of a read.
     /// Returns an error if no response arrives.
-    async fn attempt(&self, request: &Request, deadline: Instant) -> Result<Received, Outcome> {
+    async fn attempt(&self, request: &Request, deadline: Instant) -> Result<Received, Unanswered> {
         let mut credentials = self.credentials(deadline).await?;
         let mut url = request.url().clone();
         let mut received = self.send(request, &url, &credentials, deadline).await?;
@@ -140,15 +131,15 @@ impl Operation {
         url: &Url,
         credentials: &Credentials,
         deadline: Instant,
-    ) -> Result<Received, Outcome> {
+    ) -> Result<Received, Unanswered> {
         let request = request::authenticated(request, url, credentials).ok_or_else(|| {
             Failure::permanent("INVALID_INPUT", "cannot add credentials to the request")
         })?;
         let client = self.connection.client();
         timeout_at(deadline, response::fetch(&client, request))
             .await
-            .map_err(|_| outcome::of_timeout(&self.action))?
-            .map_err(|error| outcome::of_error(&error, &self.action, self.connection.secrets()))
+            .map_err(|_| outcome::of_timeout())?
+            .map_err(|error| outcome::of_error(&error, self.connection.secrets()))
     }
 
     /// The redirect to follow. Only reads follow one, and only within the server's origin, because

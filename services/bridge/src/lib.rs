@@ -16,5 +16,21 @@ pub mod proposal;
 pub mod remote;
 pub mod serving;
 
+use std::time::Duration;
+
+use worker::Failure;
+
 /// The largest output in bytes. A reply has room for a native result of the same size.
 pub const OUTPUT_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX / 2;
+
+/// The effect may have happened, and another attempt would get the same response.
+fn in_doubt_permanently(code: &str, message: impl Into<String>) -> Failure {
+    Failure {
+        retryable: false,
+        ..Failure::in_doubt(code, message)
+    }
+}
+
+fn milliseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

@@ -15,7 +15,7 @@ pub mod native;
 pub mod numbers;
 mod outcome;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fmt::Display, sync::Arc, time::Duration};
 
 use contracts::{canonical::Digest, ids::ActionName};
 use rmcp::model::{MetaObject, RequestMetaObject, Tool};
@@ -24,17 +24,29 @@ use tokio::{
     sync::Mutex,
     time::{Instant, sleep, timeout_at},
 };
-use worker::{Call, Failure, Progress, Reply, Response};
+use worker::{Call, Failure, Progress, Reply, Response, Unavailable};
 
 use self::{
     endpoint::Endpoint,
     link::{Link, OpenError},
 };
-use crate::file::{McpAction, McpMethod, McpTools, Unusable};
+use crate::{
+    file::{McpAction, McpMethod, McpTools, Unusable},
+    milliseconds,
+};
 
 /// The pause before another attempt to connect. It doubles each time.
 const RECONNECT_MIN: Duration = Duration::from_millis(250);
 const RECONNECT_MAX: Duration = Duration::from_secs(15);
+
+/// If connecting takes longer, the call is returned to the control plane instead of being sent. Only the control
+/// plane knows whether it was cancelled or held in the meantime.
+const CALL_AGE_MAX: Duration = Duration::from_secs(1);
+
+const UNREACHABLE: &str = "TOOL_UNREACHABLE";
+
+/// The code of a call that is returned for that reason. The next attempt is sent at once.
+pub const JUST_READY: &str = "TOOL_JUST_READY";
 
 /// The field of `_meta` with the idempotency key, for tools that recognise a repeated call.
 const KEY: &str = "idempotencyKey";
@@ -95,19 +107,35 @@ impl Server {
 
     /// Sends the request of an action, and reports the outcome within the time given.
     pub async fn call(&self, call: &Call, within: Duration, progress: &Progress) -> Response {
-        let known = call.action.parse::<ActionName>().ok();
-        let Some(known) = known.and_then(|action| self.actions.get(&action)) else {
+        let Some(known) = self.action(&call.action) else {
             let message = format!("this bridge has no tool for `{}`", call.action);
             return Reply::Error(Failure::permanent("NOT_SERVED", message)).into();
         };
         let until = Instant::now() + within;
         let mut response = self.send(known, call, until, progress).await;
         if let Reply::Error(failure) = &mut response.reply {
-            // Nobody needs to find out whether a read happened.
-            failure.may_have_been_done &= !known.reads_only;
             failure.message = self.endpoint.redact(&failure.message);
+            let wait = match failure.code.as_str() {
+                UNREACHABLE | "CREDENTIALS_UNAVAILABLE" => Some(self.endpoint.start_timeout),
+                // The server may have used all of its start timeout.
+                JUST_READY => Some(self.endpoint.start_timeout * 3),
+                _ => None,
+            };
+            response.unavailable = wait.filter(|_| failure.retryable).map(|wait| Unavailable {
+                retry_after_ms: None,
+                wait_ms: Some(milliseconds(wait)),
+            });
         }
         response
+    }
+
+    /// Returns whether the bridge file marks an action as a read.
+    pub fn is_read(&self, action: &str) -> bool {
+        self.action(action).is_some_and(|it| it.reads_only)
+    }
+
+    fn action(&self, name: &str) -> Option<&McpAction> {
+        self.actions.get(&name.parse::<ActionName>().ok()?)
     }
 
     async fn send(
@@ -145,43 +173,41 @@ impl Server {
     }
 
     /// Connects, and checks that the tool is the signed one. Also returns whether it has an output schema.
-    /// A server that is away gets its start timeout to come back.
     async fn prepare(&self, known: &McpAction, until: Instant) -> Result<(Link, bool), Failure> {
-        let until = until.min(Instant::now() + self.endpoint.start_timeout);
-        let mut cause = "it did not respond in time".to_owned();
-        let mut pause = Duration::ZERO;
-        let attempts = async {
-            loop {
-                sleep(pause).await;
-                pause = (pause * 2).clamp(RECONNECT_MIN, RECONNECT_MAX);
-                let link = match self.link().await {
-                    Ok(link) if known.method.is_tool() => link,
-                    Ok(link) => return Ok((link, false)),
-                    Err(OpenError::Credentials(failure)) if !failure.retryable => {
-                        return Err(failure);
-                    }
-                    Err(error) => {
-                        cause = error.to_string();
-                        continue;
-                    }
-                };
-                match link.tool(&known.tool).await {
-                    Ok(Some(tool)) if Some(tool.digest) == known.digest => {
-                        return Ok((link, tool.has_output_schema));
-                    }
-                    Ok(found) => return Err(changed(&known.tool, found.is_some())),
-                    Err(error) => {
-                        cause = format!("it does not list its tools: {error}");
-                        link.abandon();
-                    }
+        let unreachable = |cause: &dyn Display| {
+            Failure::transient(UNREACHABLE, format!("cannot reach the MCP server: {cause}"))
+        };
+        let prepared = async {
+            let link = self.link().await.map_err(|error| match error {
+                OpenError::Credentials(failure) => failure,
+                OpenError::Start { .. }
+                | OpenError::Handshake(_)
+                | OpenError::List(..)
+                | OpenError::Timeout(_) => unreachable(&error),
+            })?;
+            if !known.method.is_tool() {
+                return Ok((link, false));
+            }
+            match link.tool(&known.tool).await {
+                Ok(Some(tool)) if Some(tool.digest) == known.digest => {
+                    Ok((link, tool.has_output_schema))
+                }
+                Ok(found) => Err(changed(&known.tool, found.is_some())),
+                Err(error) => {
+                    link.abandon();
+                    Err(unreachable(&format!("it does not list its tools: {error}")))
                 }
             }
         };
-        let prepared = timeout_at(until, attempts).await;
-        prepared.unwrap_or_else(|_| {
-            let message = format!("cannot reach the MCP server: {cause}");
-            Err(Failure::transient("TOOL_UNREACHABLE", message))
-        })
+        let began = Instant::now();
+        let until = until.min(began + self.endpoint.start_timeout);
+        let prepared = timeout_at(until, prepared).await;
+        let prepared = prepared.map_err(|_| unreachable(&"it did not respond in time"))??;
+        if began.elapsed() > CALL_AGE_MAX {
+            let message = "the MCP server has only just become ready";
+            return Err(Failure::transient(JUST_READY, message));
+        }
+        Ok(prepared)
     }
 
     /// The connection. It is opened again if it was lost, or if the secrets of a child process have changed.

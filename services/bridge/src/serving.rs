@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use contracts::ids::{SkillKey, SkillVersion};
 use futures::future::try_join_all;
 use tokio_util::sync::CancellationToken;
-use worker::{Call, Failure, Progress, Reply, Response, ServeError, Worker};
+use worker::{Failure, Progress, Reply, Request, Response, ServeError, Unavailable, Worker};
 
 use crate::{
     file::{BridgeFile, BridgedSkill, McpServer, McpTools, Tools, Unusable},
@@ -14,6 +14,10 @@ use crate::{
 
 /// The time that an answer needs to reach the executor before it stops waiting.
 const MARGIN: Duration = Duration::from_millis(300);
+
+/// How long a call waits for a bridge with its version of the skill: as long as for a missing worker. During an
+/// upgrade, old and new bridges share a subject, and the broker selects one at random.
+const VERSION_AWAITED_MS: u64 = 15 * 60 * 1000;
 
 /// What a bridge serves, with everything that its file names resolved.
 pub struct Bridge {
@@ -86,7 +90,7 @@ impl Bridge {
                 }
                 let served = Arc::new(served);
                 let progress = worker.progress(workspace, &entry_point);
-                let handler = move |call| answer(Arc::clone(&served), call, progress.clone());
+                let handler = move |request| answer(Arc::clone(&served), request, progress.clone());
                 let stopped = stop.cancelled();
                 worker
                     .serve_responses(workspace, &entry_point, handler, stopped)
@@ -122,7 +126,8 @@ fn shared(
     Ok(server)
 }
 
-async fn answer(by_version: Arc<Served>, call: Call, progress: Progress) -> Response {
+async fn answer(by_version: Arc<Served>, request: Request, progress: Progress) -> Response {
+    let Request { call, reads_only } = request;
     let named = |(key, version): &&(SkillKey, SkillVersion)| {
         key.as_str() == call.skill && version.as_str() == call.version
     };
@@ -135,11 +140,23 @@ async fn answer(by_version: Arc<Served>, call: Call, progress: Progress) -> Resp
             "this bridge does not serve `{}@{}`: add that version to its file and restart it",
             call.skill, call.version
         );
-        return Reply::Error(Failure::permanent("NOT_SERVED", message)).into();
+        let wait = Unavailable {
+            retry_after_ms: None,
+            wait_ms: Some(VERSION_AWAITED_MS),
+        };
+        return Response::unavailable(Failure::permanent("NOT_SERVED", message), wait);
     };
     let within = call.time_left().unwrap_or_default().saturating_sub(MARGIN);
-    match tool.as_ref() {
-        Tool::Mcp(server) => server.call(&call, within, &progress).await,
-        Tool::Http(api) => api.call(&call, within).await,
+    let (mut response, is_read) = match tool.as_ref() {
+        Tool::Mcp(server) => (
+            server.call(&call, within, &progress).await,
+            server.is_read(&call.action),
+        ),
+        Tool::Http(api) => (api.call(&call, within).await, api.is_read(&call.action)),
+    };
+    if let Reply::Error(failure) = &mut response.reply {
+        // Nobody needs to find out whether a read happened. The reviewed manifest overrides the import's guess.
+        failure.may_have_been_done &= !reads_only.unwrap_or(is_read);
     }
+    response
 }

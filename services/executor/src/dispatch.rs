@@ -162,6 +162,7 @@ fn unreachable(error: &RequestError, outcome: EffectOutcome) -> Failure {
         outcome,
         // The call is repeated as soon as it can be sent.
         unsent: outcome == EffectOutcome::NotDone,
+        unavailable: None,
         native: None,
     }
 }
@@ -175,6 +176,7 @@ fn unreadable() -> Failure {
         retryable: false,
         outcome: EffectOutcome::Unknown,
         unsent: false,
+        unavailable: None,
         native: None,
     }
 }

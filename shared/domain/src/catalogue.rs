@@ -434,6 +434,19 @@ impl Catalogue {
             .map(Arc::as_ref)
     }
 
+    /// Finds the same action in the newest enabled version of the skill, if that is newer than the pin.
+    pub fn successor(
+        &self,
+        workspace: &WorkspaceId,
+        pin: &Pin,
+        action: &ActionName,
+    ) -> Option<&ActionDefinition> {
+        let newer = self.versions(workspace, &pin.key);
+        let mut newer = newer.take_while(|skill| skill.pin != *pin);
+        let newest = newer.find(|skill| skill.enabled)?;
+        newest.metadata.actions.get(action)
+    }
+
     /// Finds an action of the skill with exactly this content.
     pub fn action(
         &self,

@@ -374,6 +374,7 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         resolved: None,
         corrected: None,
         output_deviations: None,
+        awaits_tool: None,
     };
     let Some(step) = step else {
         return summary;
@@ -418,6 +419,8 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
             if let Some(failure) = &step.failure {
                 summary.error_code = Some(failure.error_code.clone());
                 summary.error_message.clone_from(&failure.error_message);
+                let awaits_tool = failure.unsent && failure.unavailable.is_some();
+                summary.awaits_tool = awaits_tool.then_some(true);
             }
         }
         StepState::Completed { deviations, .. } => {

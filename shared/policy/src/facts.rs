@@ -1,6 +1,8 @@
 //! The facts of a plan and of a step, version 1.
 //!
-//! Effect, risk, labels and publisher come from the catalogue by pin, never from the plan.
+//! Effect, risk, labels and publisher come from the catalogue by pin, never from the plan. If the current
+//! version of the skill declares the action more strictly, that applies too, so that a plan cannot avoid
+//! policy by selecting an old version.
 //!
 //! Facts that depend on unknown inputs are absent, never assumed. `inputs_known` is false for a
 //! step with any `$from`. Its amount is still stated if both members of the amount are literal in
@@ -31,6 +33,15 @@ use crate::{
     flow, signals,
 };
 
+/// Labels that ask for caution. An action that has one must not lose it.
+pub(crate) const CAUTIONS: [&str; 5] = [
+    "external",
+    "money",
+    "personal",
+    "secret",
+    contracts::manifest::OPEN_WORLD,
+];
+
 /// The longest text that policies see, in bytes. Each verdict repeats it.
 const TEXT_BYTES_MAX: usize = 256;
 
@@ -59,6 +70,7 @@ pub enum Unresolved {
 
 /// The facts of a plan, before anything has run.
 pub fn of_plan(
+    rules: Rules,
     intent: &IntentReceived,
     plan: &Plan,
     workspace: &WorkspaceId,
@@ -69,7 +81,7 @@ pub fn of_plan(
         // Plain data count as they reach the worker, whatever their members are called.
         let inputs = binding::known_part(Forms::All, &step.with);
         let stated = |pointer: &_| amount::in_plan(pointer, &step.with);
-        let facts = step_facts(step, &inputs, workspace, catalogue, stated)?;
+        let facts = step_facts(rules, step, &inputs, workspace, catalogue, stated)?;
         steps.insert(step.id.clone(), facts);
     }
     let sightings = signals::in_text(&intent.text);
@@ -88,6 +100,7 @@ pub fn of_plan(
 /// The facts of a step whose inputs are all known: bindings are resolved, and secrets are
 /// references.
 pub fn of_step(
+    rules: Rules,
     plan: &Plan,
     step: &StepId,
     inputs: &Value,
@@ -98,7 +111,7 @@ pub fn of_step(
         .step(step)
         .ok_or_else(|| Unresolved::Step(step.clone()))?;
     let stated = |pointer: &_| amount::stated(pointer, inputs);
-    let mut facts = step_facts(planned, inputs, workspace, catalogue, stated)?;
+    let mut facts = step_facts(rules, planned, inputs, workspace, catalogue, stated)?;
     facts.inputs_known = true;
     // If an output of an earlier step names a secret, this step would be given that secret.
     let (asked, given) = (secrets(&planned.with), secrets(inputs));
@@ -113,7 +126,7 @@ pub fn of_step(
             unreadable: false,
         }));
     }
-    Ok(facts)
+    Ok(under_rules(facts, rules))
 }
 
 /// Replaces the facts that were drawn from a plan's texts and inputs by those that an earlier
@@ -149,6 +162,7 @@ pub fn step_as_recorded(step: StepFacts, recorded: &StepFacts) -> StepFacts {
 }
 
 fn step_facts(
+    rules: Rules,
     step: &PlanStep,
     inputs: &Value,
     workspace: &WorkspaceId,
@@ -162,16 +176,28 @@ fn step_facts(
             pin: Box::new(step.uses.clone()),
             action: step.action.clone(),
         })?;
-    let pointer = action.amount.as_ref();
+    let current = catalogue.successor(workspace, &step.uses, &step.action);
+    let current = current.filter(|_| rules.inherit_raised_effects());
+    let current = current.unwrap_or(action);
+    let pointer = action.amount.as_ref().or(current.amount.as_ref());
+    let mut labels = action.labels.clone();
+    let cautions = current.labels.iter();
+    labels.extend(
+        cautions
+            .filter(|it| CAUTIONS.contains(&it.as_str()))
+            .cloned(),
+    );
+    let mut visible_inputs = visible(current, inputs);
+    visible_inputs.extend(visible(action, inputs));
     let Stated { amount, unread } = pointer.map(stated).unwrap_or_default();
     let sightings = signals::in_inputs(inputs, &step.with);
     Ok(StepFacts {
         uses: step.uses.clone(),
         action: step.action.clone(),
         publisher: skill.publisher.clone(),
-        effect: action.effect,
-        declared_risk: action.risk,
-        labels: action.labels.clone(),
+        effect: action.effect.max(current.effect),
+        declared_risk: action.risk.max(current.risk),
+        labels,
         uses_secrets: step.uses_secrets(),
         undoes: step.undoes.is_some(),
         inputs_known: !step.has_bindings(),
@@ -179,7 +205,7 @@ fn step_facts(
         unread_amount: unread,
         signals: signals::of(&sightings),
         sightings,
-        inputs: visible(action, inputs),
+        inputs: visible_inputs,
         time: None,
         limits: BTreeMap::new(),
     })
@@ -187,8 +213,7 @@ fn step_facts(
 
 /// Removes the visible inputs that policies did not see under these rules: integers beyond ±2⁵³
 /// before rules 3.
-#[must_use]
-pub fn under_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
+fn under_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
     if rules.canonical() == Version::SafeIntegers {
         step.inputs.retain(|_, input| {
             !matches!(input, InputValue::Integer(value) if value.unsigned_abs() > INTEGER_MAX)

@@ -310,6 +310,7 @@ pub fn failed(
         retryable: event.retryable,
         outcome: event.outcome,
         unsent: event.unsent,
+        unavailable: event.unavailable,
         native: event.native.clone(),
     });
     match ending::end(

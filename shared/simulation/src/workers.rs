@@ -53,6 +53,8 @@ enum Mood {
     /// Ignores the call: no action, no answer.
     Ignores,
     FailsForNow,
+    /// Reports that its tool cannot take the call yet.
+    AwaitsTool(u64),
     FailsForGood,
     /// Does the action, and sends an answer that nobody can read.
     Garbles,
@@ -223,6 +225,14 @@ impl Worker {
                 )
                 .await;
             }
+            Mood::AwaitsTool(retry_after_ms) => {
+                self.forgets(asked);
+                let reply = json!({
+                    "error": { "code": "TOOL_AWAY", "retryable": retry_after_ms > 0 },
+                    "unavailable": { "retryAfterMs": retry_after_ms },
+                });
+                respond(request, &reply).await;
+            }
             Mood::FailsForGood => {
                 self.forgets(asked);
                 respond(
@@ -342,7 +352,8 @@ impl Worker {
             70..78 => Mood::Does(chance.between(2800, 7000)),
             78..81 => Mood::DoesInSilence,
             81..84 => Mood::Ignores,
-            84..94 => Mood::FailsForNow,
+            84..91 => Mood::FailsForNow,
+            91..94 => Mood::AwaitsTool(chance.pick(&[0, 1500, 2500, 3_600_000], 0)),
             94..96 => Mood::FailsForGood,
             96..98 => Mood::Garbles,
             _ => Mood::Misfits,

@@ -22,8 +22,8 @@ mod progress;
 mod serve;
 pub mod wire;
 
-pub use contracts::canonical::decimal;
+pub use contracts::{canonical::decimal, events::executor::Unavailable};
 pub use link::{Tls, Unanswered};
 pub use progress::Progress;
 pub use serve::{ConnectError, Limits, ServeError, Worker};
-pub use wire::{Call, Failure, Reply, Response};
+pub use wire::{Call, Failure, Reply, Request, Response};

@@ -12,7 +12,7 @@ use crate::{
     answers::{Answers, Next},
     chunks::Channel,
     link::{Link, Tls, Unanswered},
-    wire::{Accepts, Call, Failure, IDEMPOTENCY_KEY, Reply, Response, header},
+    wire::{Accepts, Call, Failure, IDEMPOTENCY_KEY, READS_ONLY, Reply, Request, Response, header},
 };
 
 /// The bounds of a worker's memory and parallelism.
@@ -150,12 +150,12 @@ impl Worker {
         H: Fn(Call) -> A + Send + Sync + 'static,
         A: Future<Output = Reply> + Send + 'static,
     {
-        let responses = move |call| handler(call).map(Response::from);
+        let responses = move |request: Request| handler(request.call).map(Response::from);
         self.serve_responses(workspace, name, responses, shutdown)
             .await
     }
 
-    /// Like [`Self::serve_replies`], for a handler that also sets the optional fields of a reply.
+    /// Like [`Self::serve_replies`], for a handler that also uses the optional parts of calls and replies.
     pub async fn serve_responses<H, A>(
         &self,
         workspace: &str,
@@ -164,7 +164,7 @@ impl Worker {
         shutdown: impl Future<Output = ()>,
     ) -> Result<(), ServeError>
     where
-        H: Fn(Call) -> A + Send + Sync + 'static,
+        H: Fn(Request) -> A + Send + Sync + 'static,
         A: Future<Output = Response> + Send + 'static,
     {
         let subject = format!("cp.skill.{workspace}.{name}");
@@ -270,7 +270,7 @@ struct Bench<H> {
 
 impl<H, A> Bench<H>
 where
-    H: Fn(Call) -> A + Send + Sync + 'static,
+    H: Fn(Request) -> A + Send + Sync + 'static,
     A: Future<Output = Response> + Send + 'static,
 {
     async fn take(&mut self, message: Message) {
@@ -337,7 +337,15 @@ where
             }
             Next::Act => {
                 let key = call.idempotency_key.clone();
-                let work = work(channel, Arc::clone(&self.handler), call, reply_to, accepts);
+                let reads_only = header(message, READS_ONLY).and_then(|it| it.parse().ok());
+                let request = Request { call, reads_only };
+                let work = work(
+                    channel,
+                    Arc::clone(&self.handler),
+                    request,
+                    reply_to,
+                    accepts,
+                );
                 self.keys.insert(self.at_work.spawn(work).id(), key);
             }
             Next::SayInProgress => {
@@ -384,18 +392,19 @@ where
 async fn work<H, A>(
     channel: Arc<Channel>,
     handler: Arc<H>,
-    call: Call,
+    request: Request,
     reply_to: Subject,
     accepts: Accepts,
 ) -> Option<Bytes>
 where
-    H: Fn(Call) -> A,
+    H: Fn(Request) -> A,
     A: Future<Output = Response>,
 {
+    let call = &request.call;
     let key = call.idempotency_key.clone();
     let action = format!("{}/{}", call.skill, call.action);
     let attempt = call.attempt;
-    let response = handler(call).await;
+    let response = handler(request).await;
     let (code, is_failure) = match &response.reply {
         Reply::Output(_) => ("ok", false),
         Reply::Accepted(_) => ("accepted", false),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_nats::{HeaderMap, Message};
 use bytes::Bytes;
-use contracts::canonical::decimal;
+use contracts::{canonical::decimal, events::executor::Unavailable};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
@@ -17,9 +17,12 @@ pub const TRACESTATE: &str = "tracestate";
 pub const TOKEN: &str = "Cp-Token";
 /// The header that lists the extensions of the protocol that the caller supports, separated by commas.
 pub const ACCEPTS: &str = "Cp-Accepts";
+/// The header that specifies whether the signed manifest declares the action as a read.
+pub const READS_ONLY: &str = "Cp-Reads-Only";
 
 const NATIVE: &str = "native";
 const KEEP_INVALID_OUTPUT: &str = "keepInvalidOutput";
+const UNAVAILABLE: &str = "unavailable";
 
 /// The extensions that the caller of a call supports.
 #[derive(Debug, Clone, Copy)]
@@ -75,6 +78,14 @@ pub struct Call {
     /// The completion token, sent in the [`TOKEN`] header and not in the body.
     #[serde(skip)]
     pub token: Option<String>,
+}
+
+/// A call with the optional information of its headers.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Request {
+    pub call: Call,
+    /// Whether the signed manifest declares the action as a read. Earlier releases do not send it.
+    pub reads_only: Option<bool>,
 }
 
 /// The reason why a request is not a valid call.
@@ -163,6 +174,8 @@ pub struct Response {
     pub native: Option<Value>,
     /// True if the step completes even if the output deviates from the action's output schema.
     pub keep_invalid_output: bool,
+    /// Set beside an error if the call did not reach the tool. The control plane then waits and calls again.
+    pub unavailable: Option<Unavailable>,
 }
 
 impl From<Reply> for Response {
@@ -171,6 +184,7 @@ impl From<Reply> for Response {
             reply,
             native: None,
             keep_invalid_output: false,
+            unavailable: None,
         }
     }
 }
@@ -182,6 +196,17 @@ impl Response {
             reply: Reply::Output(output),
             native: None,
             keep_invalid_output: true,
+            unavailable: None,
+        }
+    }
+
+    /// A call that the tool cannot take yet. The failure counts only once the wait is over.
+    pub const fn unavailable(failure: Failure, wait: Unavailable) -> Self {
+        Self {
+            reply: Reply::Error(failure),
+            native: None,
+            keep_invalid_output: false,
+            unavailable: Some(wait),
         }
     }
 
@@ -197,6 +222,10 @@ impl Response {
         let mut fields: Map<String, Value> = serde_json::from_slice(&decimal::tag(bytes))?;
         let native = fields.remove(NATIVE);
         let keep_invalid_output = fields.remove(KEEP_INVALID_OUTPUT) == Some(Value::Bool(true));
+        let unavailable = fields
+            .remove(UNAVAILABLE)
+            .map(serde_json::from_value)
+            .transpose()?;
         let reply = serde_json::from_value(Value::Object(fields))?;
         if reply == Reply::InProgress(false) {
             return Err(InvalidReply::NotInProgress);
@@ -205,6 +234,7 @@ impl Response {
             reply,
             native,
             keep_invalid_output,
+            unavailable,
         })
     }
 
@@ -218,13 +248,16 @@ impl Response {
             native: Option<&'a Value>,
             #[serde(skip_serializing_if = "is_false")]
             keep_invalid_output: bool,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            unavailable: Option<Unavailable>,
         }
         let is_output = matches!(self.reply, Reply::Output(_));
-        let is_final = is_output || matches!(self.reply, Reply::Error(_));
+        let is_error = matches!(self.reply, Reply::Error(_));
         let body = Body {
             reply: &self.reply,
-            native: self.native.as_ref().filter(|_| is_final),
+            native: self.native.as_ref().filter(|_| is_output || is_error),
             keep_invalid_output: self.keep_invalid_output && is_output,
+            unavailable: self.unavailable.filter(|_| is_error),
         };
         serde_json::to_vec(&body).map(|json| decimal::untag_bytes(json).into())
     }

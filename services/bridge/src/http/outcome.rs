@@ -1,77 +1,74 @@
 //! Decides from a response, or its absence, whether the operation took effect.
 
-use std::time::Duration;
-
 use contracts::canonical::decimal;
 use reqwest::{StatusCode, header::LOCATION};
 use serde_json::{Value, json};
-use worker::{Failure, Reply, Response};
+use worker::{Failure, Reply, Response, Unavailable};
 
 use super::response::Received;
 use crate::{
     OUTPUT_BYTES_MAX,
     file::HttpAction,
+    in_doubt_permanently, milliseconds,
     remote::{self, Secrets},
 };
 
 /// The number of characters of an error body that a failure message quotes.
 const QUOTED_CHARS_MAX: usize = 600;
 
-pub enum Outcome {
-    Final(Response),
-    /// The API did nothing, because it is overloaded or unreachable.
-    Busy {
-        failure: Failure,
-        retry_after: Option<Duration>,
-    },
+/// The reason why a request got no response.
+pub enum Unanswered {
+    /// There was no connection, so the request can be sent later.
+    Unreachable(Failure),
+    Failed(Failure),
 }
 
-impl From<Failure> for Outcome {
+impl From<Failure> for Unanswered {
     fn from(failure: Failure) -> Self {
-        Self::Final(Reply::Error(failure).into())
+        Self::Failed(failure)
     }
 }
 
-pub fn of_timeout(action: &HttpAction) -> Outcome {
-    let failure = Failure::transient("TIMEOUT", "the API did not respond in time");
-    unknown(failure, action)
+pub fn of_timeout() -> Failure {
+    Failure::in_doubt("TIMEOUT", "the API did not respond in time")
 }
 
-pub fn of_error(error: &reqwest::Error, action: &HttpAction, secrets: &Secrets) -> Outcome {
+pub fn of_error(error: &reqwest::Error, secrets: &Secrets) -> Unanswered {
     let reason = secrets.mask(&remote::reason(error));
     if !error.is_connect() {
-        return unknown(Failure::transient("API_BROKE_OFF", reason), action);
+        return Failure::in_doubt("API_BROKE_OFF", reason).into();
     }
-    Outcome::Busy {
-        failure: Failure::transient("API_UNREACHABLE", format!("cannot reach the API: {reason}")),
-        retry_after: Some(Duration::ZERO),
-    }
+    let message = format!("cannot reach the API: {reason}");
+    Unanswered::Unreachable(Failure::transient("API_UNREACHABLE", message))
 }
 
-pub fn of_response(received: &Received, action: &HttpAction, secrets: &Secrets) -> Outcome {
+pub fn of_response(received: &Received, action: &HttpAction, secrets: &Secrets) -> Response {
     let status = received.status;
     if status == StatusCode::ACCEPTED && action.reports_later {
-        return Outcome::Final(Reply::Accepted(json!({})).into());
+        return Reply::Accepted(json!({})).into();
     }
     let output = received.output(action, secrets);
     if is_result(status, action) {
         let Some(output) = output else {
             let message = format!("the response is larger than {OUTPUT_BYTES_MAX} bytes");
-            return unknown(Failure::permanent("OUTPUT_TOO_LARGE", message), action);
+            return Reply::Error(in_doubt_permanently("OUTPUT_TOO_LARGE", message)).into();
         };
-        return Outcome::Final(Response::succeeded(output));
+        return Response::succeeded(output);
     }
     let message = summary(status, output.as_ref());
-    match status {
-        // Only the executor may repeat a write, because a cancellation or a hold may have come in between.
-        StatusCode::TOO_MANY_REQUESTS if action.response.is_some() && !action.is_safe() => {
-            Failure::transient("API_BUSY", message).into()
+    let failure = match status {
+        StatusCode::TOO_MANY_REQUESTS => {
+            let failure = Failure::transient("API_BUSY", message);
+            if let Some(pause) = outbound::retry_after(&received.headers) {
+                let wait = Unavailable {
+                    retry_after_ms: Some(milliseconds(pause)),
+                    wait_ms: None,
+                };
+                return Response::unavailable(failure, wait);
+            }
+            failure
         }
-        StatusCode::TOO_MANY_REQUESTS => Outcome::Busy {
-            failure: Failure::transient("API_BUSY", message),
-            retry_after: outbound::retry_after(&received.headers),
-        },
-        _ if status.is_server_error() => unknown(Failure::transient("API_FAILED", message), action),
+        _ if status.is_server_error() => Failure::in_doubt("API_FAILED", message),
         _ if status.is_redirection() => {
             let target = secrets.mask(received.header(&LOCATION).unwrap_or_default());
             // The query of a download link may be a credential of its own.
@@ -80,10 +77,11 @@ pub fn of_response(received: &Received, action: &HttpAction, secrets: &Secrets) 
                 "the API responded with {status} to `{target}`, which the bridge does not follow: \
                  correct the URL in the bridge file, or add the status to `response.redirects`"
             );
-            unknown(Failure::permanent("API_REDIRECTS", message), action)
+            in_doubt_permanently("API_REDIRECTS", message)
         }
-        _ => Failure::permanent("API_REFUSED", message).into(),
-    }
+        _ => Failure::permanent("API_REFUSED", message),
+    };
+    Reply::Error(failure).into()
 }
 
 /// Whether a status completes the step. 303 after a write points to the result of that write.
@@ -94,14 +92,6 @@ pub fn is_result(status: StatusCode, action: &HttpAction) -> bool {
                 || status == StatusCode::NOT_MODIFIED
                 || (status == StatusCode::SEE_OTHER && !action.is_safe())
         })
-}
-
-/// A failure after the API has received the request, so that a write may have taken effect.
-fn unknown(failure: Failure, action: &HttpAction) -> Outcome {
-    Outcome::from(Failure {
-        may_have_been_done: !action.is_safe(),
-        ..failure
-    })
 }
 
 fn summary(status: StatusCode, output: Option<&Value>) -> String {

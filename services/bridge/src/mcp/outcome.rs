@@ -16,6 +16,7 @@ use super::{
 use crate::{
     OUTPUT_BYTES_MAX,
     file::McpAction,
+    in_doubt_permanently,
     remote::{self, Secrets},
 };
 
@@ -122,14 +123,6 @@ fn too_large(length: &str) -> Failure {
     in_doubt_permanently("OUTPUT_TOO_LARGE", message)
 }
 
-/// The effect may have happened, and another attempt would get the same response.
-fn in_doubt_permanently(code: &str, message: impl Into<String>) -> Failure {
-    Failure {
-        retryable: false,
-        ..Failure::in_doubt(code, message)
-    }
-}
-
 fn protocol_error(error: &ErrorData, secrets: &Secrets) -> Response {
     let rejections = [
         ErrorCode::INVALID_PARAMS,
@@ -196,10 +189,10 @@ fn over_http(error: &HttpError) -> Failure {
     match error {
         HttpError::Client(error) if error.is_connect() => {
             let message = format!("cannot reach the MCP server: {}", remote::reason(error));
-            Failure::transient("TOOL_UNREACHABLE", message)
+            Failure::transient(super::UNREACHABLE, message)
         }
         HttpError::SessionExpired => Failure::transient(
-            "TOOL_UNREACHABLE",
+            super::UNREACHABLE,
             "the MCP server rejects every new session",
         ),
         HttpError::Client(error) => Failure::in_doubt("TOOL_BROKE_OFF", remote::reason(error)),

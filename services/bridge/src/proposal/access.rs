@@ -105,6 +105,12 @@ impl Access {
                 configured.schemes.insert(name.clone());
             }
         }
+        let url = reqwest::Url::parse(&configured.server.url).ok();
+        let host = url.as_ref().and_then(reqwest::Url::host_str);
+        if !self.private && host.is_some_and(outbound::address::is_private_literal) {
+            let note = "the server has a private address, which the bridge rejects: import again with `--private`";
+            configured.notes.push(note.to_owned());
+        }
         if configured.schemes.is_empty() {
             let advice = schemes.iter().map(|(name, scheme)| advice(name, scheme));
             configured.notes.extend(advice);

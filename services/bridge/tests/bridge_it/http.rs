@@ -1,10 +1,7 @@
 //! An HTTP API with every fault.
 
-use std::time::Duration;
-
 use bridge::file::Tools;
 use serde_json::{Map, json};
-use tokio::time::Instant;
 use worker::{Failure, Reply};
 
 use crate::{
@@ -77,25 +74,5 @@ async fn an_answer_says_whether_anything_was_done() {
         // Nobody else needs to know how a step is reported.
         assert_eq!(asked[0].token.is_some(), action == "later", "{action}");
     }
-    served.done().await;
-}
-
-#[tokio::test]
-async fn a_busy_api_is_asked_again_when_it_said_and_not_if_nobody_waits_so_long() {
-    let api = Api::new();
-    let served = served(&api).await;
-    let hurried = served.call_within("busy", Duration::from_secs(2)).await;
-    let busy = Failure::transient("API_BUSY", "the API responded with 429 Too Many Requests");
-    assert_eq!(hurried, Reply::Error(busy));
-    assert_eq!(api.asked("busy").len(), 1);
-
-    let api = Api::new();
-    let served = self::served(&api).await;
-    let began = Instant::now();
-    assert!(matches!(served.call("busy").await, Reply::Output(_)));
-    assert!(began.elapsed() >= Duration::from_secs(2));
-    let asked = api.asked("busy");
-    assert_eq!(asked.len(), 2);
-    assert_eq!(asked[0], asked[1], "the same key");
     served.done().await;
 }

@@ -130,6 +130,14 @@ async fn an_api_does_nothing_twice_unless_it_knows_the_key_or_a_person_says_so()
         assert_eq!(asked[0].key, asked[1].key, "{operation}");
     }
 
+    // The step waits for `Retry-After` without using up its only try, unless the pause exceeds its timeout.
+    let busy = approved(&world, "busy").await;
+    assert_eq!(world.type_in(&["execution", "watch", &busy]).code, 0);
+    assert_eq!(api.asked("busy").len(), 2);
+    let shut = approved(&world, "shut").await;
+    assert_eq!(world.type_in(&["execution", "watch", &shut]).code, 1);
+    assert_eq!(api.asked("shut").len(), 1);
+
     let later = approved(&world, "later").await;
     until(&world, &later, "execution.step.accepted").await;
     let report = json!({

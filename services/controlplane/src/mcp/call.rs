@@ -5,6 +5,7 @@
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
+use bridge::mcp::JUST_READY;
 use contracts::{
     canonical::Digest,
     event::EventName,
@@ -14,7 +15,7 @@ use contracts::{
     operations::{
         action::ActionSummary,
         execution::{GetInput, GetOutput, StepStatus},
-        explanation::Standing,
+        explanation::{Explained, Standing},
         intent::{Join, SubmitOutput},
     },
     plan::Mode,
@@ -462,7 +463,7 @@ enum Activity {
     Ended,
     ToolRuns,
     ServicesWork,
-    /// It waits for approvers, a hold, a worker or a message from outside.
+    /// It waits for approvers, a hold, a worker, its tool or a message from outside.
     Delayed,
 }
 
@@ -476,7 +477,15 @@ fn activity(output: &GetOutput) -> Activity {
         [Paused, Held, Approval, Draft, Start, Worker, Completion].contains(&kind)
     };
     let mut steps = record.steps.iter().flatten();
-    if result::reasons(output).any(|reason| is_delay(reason.kind)) {
+    let is_delayed = |reason: &Explained| {
+        let mut own = steps
+            .clone()
+            .filter(|it| Some(&it.id) == reason.step_id.as_ref());
+        let is_about_to_run = reason.kind == Standing::Worker
+            && own.any(|step| step.error_code.as_deref() == Some(JUST_READY));
+        is_delay(reason.kind) && !is_about_to_run
+    };
+    if result::reasons(output).any(is_delayed) {
         Activity::Delayed
     } else if steps.any(|step| step.status == StepStatus::Started) {
         Activity::ToolRuns

@@ -4,7 +4,10 @@ mod credentials;
 mod files;
 mod report;
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use bridge::{
     file::{McpServer, Process, SecretVariable, Setting},
@@ -16,13 +19,15 @@ use contracts::{
     canonical::reading::Reader,
     ids::{ActionName, SkillKey, SkillVersion},
     manifest::{Optional, SkillManifest},
+    operations::skill::{ListInput, ListOutput, SkillStatus},
+    registry::OperationName,
 };
 use serde_json::{Map, Value, json};
 use skills::{review, signature::Validity};
 
 use self::{credentials::assignment, files::Files, report::Report};
 use super::{install, signing};
-use crate::{failure::Failure, session::Global};
+use crate::{api::Api, failure::Failure, session::Global};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -138,7 +143,6 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             reasons.collect::<String>()
         )));
     }
-    files.write(&revision, &previous)?;
     if !revision.kept.is_empty() {
         let faults = revision.manifests.iter();
         let faults = faults.flat_map(|manifest| review::complete(manifest).faults);
@@ -150,14 +154,10 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         }));
     }
     if common.install {
-        let session = global.session("admin")?;
-        for manifest in &revision.manifests {
-            let key = signing::publisher_key(global, &manifest.publisher.id)?;
-            let signed = signing::signed(manifest, &key, Validity::default())?;
-            let digest = signed.artifact.digest.clone();
-            install(&session.api, signed, digest).await?;
-        }
+        // The files describe what a bridge serves, so a rejected installation must leave them unchanged.
+        sign_and_install(global, &revision.manifests).await?;
     }
+    files.write(&revision, &previous)?;
     let report = Report {
         found: &found,
         revision: &revision,
@@ -167,6 +167,51 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     };
     report.print(global);
     Ok(())
+}
+
+async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let disabled = disabled_versions(&session.api).await?;
+    for SkillManifest { skill, .. } in manifests {
+        let id = format!("{}@{}", skill.key, skill.version);
+        if disabled.contains(&id) {
+            return Err(Failure::Unsuccessful(format!(
+                "`{id}` is disabled, and an import does not enable it: import without `--install`, then run \
+                 `skill sign` and `skill install`"
+            )));
+        }
+    }
+    for manifest in manifests {
+        let key = signing::publisher_key(global, &manifest.publisher.id)?;
+        let signed = signing::signed(manifest, &key, Validity::default())?;
+        let digest = signed.artifact.digest.clone();
+        install(&session.api, signed, digest).await?;
+    }
+    Ok(())
+}
+
+/// The disabled skills, each as `key@version`.
+async fn disabled_versions(api: &Api) -> Result<BTreeSet<String>, Failure> {
+    let mut disabled = BTreeSet::new();
+    let mut input = ListInput {
+        include_disabled: Some(true),
+        limit: None,
+        offset: None,
+        cursor: None,
+        at_least: None,
+    };
+    loop {
+        let page: ListOutput = api.ask(OperationName::SkillList, &input).await?;
+        let items = page
+            .items
+            .iter()
+            .filter(|it| it.status == SkillStatus::Disabled);
+        disabled.extend(items.map(|it| format!("{}@{}", it.skill_key, it.version)));
+        input.cursor = page.next_cursor;
+        if input.cursor.is_none() {
+            return Ok(disabled);
+        }
+    }
 }
 
 async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {

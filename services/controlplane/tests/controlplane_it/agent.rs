@@ -1,8 +1,13 @@
 //! A control plane with an attached MCP server that records its calls, and an agent at `/mcp`.
 
-use std::sync::{
-    Arc, Mutex,
-    atomic::{AtomicU64, Ordering},
+use std::{
+    fs,
+    net::SocketAddr,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
+    thread::JoinHandle,
 };
 
 use axum::{
@@ -15,9 +20,13 @@ use axum::{
 use reqwest::Method;
 use serde_json::{Value, json};
 use testkit::process::Process;
-use tokio::{net::TcpListener, runtime::Builder};
+use tokio::{
+    net::{TcpListener, TcpSocket},
+    runtime::Builder,
+    sync::oneshot,
+};
 
-use crate::world::{World, command};
+use crate::world::{Answer, World, command};
 
 type Calls = Arc<Mutex<Vec<Value>>>;
 
@@ -26,6 +35,42 @@ pub struct Office {
     calls: Calls,
     url: String,
     bridge: Process,
+    /// Reserves the server's port while the server is down.
+    port: TcpSocket,
+    server: Option<Server>,
+}
+
+struct Server {
+    stop: oneshot::Sender<()>,
+    thread: JoinHandle<()>,
+}
+
+fn socket(address: SocketAddr) -> TcpSocket {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_reuseport(true).unwrap();
+    socket.bind(address).unwrap();
+    socket
+}
+
+impl Server {
+    fn start(port: &TcpSocket, calls: &Calls) -> Self {
+        let listener = socket(port.local_addr().unwrap()).listen(128).unwrap();
+        let listener = listener.into_std().unwrap();
+        let routes = Router::new().route("/mcp", post(serve));
+        let routes = routes.with_state(Arc::clone(calls));
+        let (stop, stopped) = oneshot::channel();
+        // Commands block the test's thread, and some of them call this server.
+        let thread = std::thread::spawn(move || {
+            let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+            runtime.block_on(async {
+                tokio::select! {
+                    _ = axum::serve(TcpListener::from_std(listener).unwrap(), routes) => {}
+                    _ = stopped => {}
+                }
+            });
+        });
+        Self { stop, thread }
+    }
 }
 
 /// One session of the identity `submitter`.
@@ -37,7 +82,7 @@ pub struct Agent {
     requests: AtomicU64,
 }
 
-/// `set` runs without approval, and `send` requires one. The argument `reply` is the result; `"crash"` gives
+/// `get` and `set` run without approval, and `send` requires one. The argument `reply` is the result; `"crash"` gives
 /// status 500.
 async fn serve(State(calls): State<Calls>, Json(request): Json<Value>) -> Response {
     let result = match request["method"].as_str().unwrap() {
@@ -52,6 +97,7 @@ async fn serve(State(calls): State<Calls>, Json(request): Json<Value>) -> Respon
             );
             json!({ "tools": [
                 { "name": "set", "inputSchema": any, "annotations": hints },
+                { "name": "get", "inputSchema": any, "annotations": { "readOnlyHint": true } },
                 { "name": "send", "inputSchema": any },
                 { "name": "send_typed", "inputSchema": any, "outputSchema": any },
             ] })
@@ -83,20 +129,24 @@ pub fn text(text: &str) -> Value {
     json!({ "type": "text", "text": text })
 }
 
+fn bridge(world: &World) -> Process {
+    let directory = world.directory.path();
+    let (context, file) = (
+        world.path("context.json"),
+        directory.join("office.bridge.json"),
+    );
+    let (context, file) = (context.to_str().unwrap(), file.to_str().unwrap());
+    let bridge = command(&["--context", context, "bridge", "mcp", file]);
+    Process::spawn("bridge", bridge, &directory.join("bridge.log"))
+}
+
 impl Office {
     pub async fn open() -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let calls = Calls::default();
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("http://{}/mcp", listener.local_addr().unwrap());
-        let routes = Router::new().route("/mcp", post(serve));
-        let routes = routes.with_state(Arc::clone(&calls));
-        // Commands block the test's thread, and some of them call this server.
-        std::thread::spawn(move || {
-            let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-            listener.set_nonblocking(true).unwrap();
-            runtime.block_on(async { axum::serve(TcpListener::from_std(listener)?, routes).await })
-        });
+        let port = socket(([127, 0, 0, 1], 0).into());
+        let url = format!("http://{}/mcp", port.local_addr().unwrap());
+        let server = Some(Server::start(&port, &calls));
         let world = World::up().await;
         let directory = world.directory.path();
         let out = directory.to_str().unwrap();
@@ -110,35 +160,59 @@ impl Office {
             out,
             &url,
         ]);
-        let (context, file) = (
-            world.path("context.json"),
-            directory.join("office.bridge.json"),
-        );
-        let (context, file) = (context.to_str().unwrap(), file.to_str().unwrap());
-        let bridge = command(&["--context", context, "bridge", "mcp", file]);
-        let bridge = Process::spawn("bridge", bridge, &directory.join("bridge.log"));
+        let bridge = bridge(&world);
         Self {
             world,
             calls,
             url,
             bridge,
+            port,
+            server,
         }
+    }
+
+    pub fn stop_server(&mut self) {
+        let Server { stop, thread } = self.server.take().unwrap();
+        drop(stop);
+        thread.join().unwrap();
+    }
+
+    pub fn start_server(&mut self) {
+        self.server = Some(Server::start(&self.port, &self.calls));
+    }
+
+    /// Edits an action in the imported manifest. [`Self::upgrade`] installs the edit.
+    pub fn edit(&self, action: &str, field: &str, value: &str) {
+        let file = self.world.directory.path().join("office.skill.json");
+        let mut manifest: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        manifest["metadata"]["actions"][action][field] = json!(value);
+        fs::write(file, manifest.to_string()).unwrap();
+    }
+
+    pub async fn restart_bridge(&mut self) {
+        self.bridge.kill9().await;
+        self.bridge = bridge(&self.world);
     }
 
     /// Installs the tools again as version 2.0.0.
     pub fn upgrade(&self) {
+        let imported = self.import("2.0.0");
+        assert_eq!(imported.code, 0, "{}", imported.err);
+    }
+
+    pub fn import(&self, version: &str) -> Answer {
         let out = self.world.directory.path().to_str().unwrap();
         let options = [
             "--private",
             "--install",
             "--skill-version",
-            "2.0.0",
+            version,
             "--out",
             out,
             &self.url,
         ];
         self.world
-            .ask(&[&["skill", "import", "mcp"], &options[..]].concat());
+            .type_in(&[&["skill", "import", "mcp"], &options[..]].concat())
     }
 
     /// Kills every process, and starts the control plane again without the bridge.
@@ -230,6 +304,25 @@ impl Agent {
     pub async fn wait_for(&self, execution: &str) -> Value {
         self.call("wait_for_result", json!({ "executionId": execution }))
             .await
+    }
+
+    /// Waits until a pending call is explained with this text. Each request waits for up to a second.
+    pub async fn wait_until_pending_with(&self, execution: &str, reason: &str) {
+        loop {
+            let arguments = json!({ "executionId": execution, "waitSeconds": 1 });
+            let result = self.call("wait_for_result", arguments).await;
+            assert_eq!(
+                result["_meta"]["control-plane/execution"]["status"], "pending",
+                "{result}"
+            );
+            if result["content"][0]["text"]
+                .as_str()
+                .unwrap()
+                .contains(reason)
+            {
+                return;
+            }
+        }
     }
 
     pub async fn cancel(&self, request: u64) {

@@ -270,3 +270,92 @@ async fn an_upgrade_repeats_no_call() {
     office.upgrade();
     assert_eq!(all().await, before);
 }
+
+#[tokio::test]
+async fn a_call_that_waits_for_its_server_obeys_cancellations_and_holds() {
+    let mut office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    // The bridge serves only after it has reached the server once.
+    patient.call("office__get", json!({})).await;
+    let cancelled = pending(&agent.call("office__send", json!({ "to": "a" })).await);
+    let held = pending(&agent.call("office__send", json!({ "to": "b" })).await);
+    office.stop_server();
+    for id in [&cancelled, &held] {
+        office.approve(id);
+        agent
+            .wait_until_pending_with(id, "cannot reach the MCP server")
+            .await;
+    }
+
+    office.world.ask(&["execution", "cancel", &cancelled]);
+    let ended = patient.wait_for(&cancelled).await;
+    assert_eq!(execution(&ended)["status"], "failed", "{ended}");
+    office.world.ask(&[
+        "hold",
+        "place",
+        "--skill",
+        "office",
+        "--reason",
+        "maintenance",
+    ]);
+    agent.wait_until_pending_with(&held, "maintenance").await;
+    office.start_server();
+    assert_eq!(office.calls().len(), 1);
+
+    // The approval still counts.
+    office.world.ask(&["hold", "lift", "--skill", "office"]);
+    assert_eq!(patient.wait_for(&held).await["content"][0], text("call 2"));
+    assert_eq!(office.calls(), [json!({}), json!({ "to": "b" })]);
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_raised_effect_applies_to_old_versions_and_to_lost_responses() {
+    let mut office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    office.edit("get", "effect", "external");
+    office.upgrade();
+
+    // The running bridge has only the old version, so the call waits for a restart.
+    let crash = pending(&agent.call("office__get", json!({ "reply": "crash" })).await);
+    office.approve(&crash);
+    agent
+        .wait_until_pending_with(&crash, "does not serve `office@2.0.0`")
+        .await;
+    office.restart_bridge().await;
+    let lost = patient.wait_for(&crash).await;
+    assert_eq!(execution(&lost)["status"], "unknown", "{lost}");
+
+    let plan = json!({ "steps": [{ "id": "a", "uses": "office@1.0.0/get", "with": {} }] });
+    let pinned = agent
+        .call("submit_plan", json!({ "text": "Read it", "plan": plan }))
+        .await;
+    assert!(execution(&pinned)["approvalUrl"].is_string(), "{pinned}");
+    assert_eq!(office.calls().len(), 1);
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_import_enables_no_disabled_version() {
+    let office = Office::open().await;
+    office.upgrade();
+    office.world.ask(&["skill", "disable", "office"]);
+    let again = office.import("2.0.0");
+    assert_eq!(again.code, 1, "{}", again.out);
+    assert!(
+        again.err.contains("`office@2.0.0` is disabled"),
+        "{}",
+        again.err
+    );
+}
+
+#[tokio::test]
+async fn a_rejected_import_leaves_the_bridge_file_unchanged() {
+    let office = Office::open().await;
+    let file = || std::fs::read(office.world.directory.path().join("office.bridge.json")).unwrap();
+    let before = file();
+    office.edit("send", "effect", "read");
+    let lowered = office.import("2.0.0");
+    assert!(lowered.err.contains("a lower effect"), "{}", lowered.err);
+    assert_eq!(file(), before);
+}

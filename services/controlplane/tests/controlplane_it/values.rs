@@ -43,7 +43,7 @@ impl Setup {
             plain.answer("cp.skill.demo.plain", reply).await;
             let kit = Worker::connect(&url, "worker", &password, Limits::default());
             let kit = kit.await.unwrap();
-            let handler = |call| ready(respond(&call));
+            let handler = |it: worker::Request| ready(respond(&it.call));
             tokio::select! {
                 served = kit.serve_responses("demo", "kit", handler, pending()) => served.unwrap(),
                 _ = stopped => {}

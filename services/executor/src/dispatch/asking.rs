@@ -9,7 +9,12 @@
 
 use std::{future::pending, pin::pin, time::Duration};
 
-use contracts::{canonical::decimal, events::executor::EffectOutcome, subject::AggregateId};
+use contracts::{
+    canonical::decimal,
+    events::executor::EffectOutcome,
+    manifest::{ActionDefinition, Effect},
+    subject::AggregateId,
+};
 use domain::execution::{Execution, Step, ending::Failure};
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use host::aggregate;
@@ -27,13 +32,6 @@ use super::{
 
 /// The delay before a worker that is still working is asked again.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
-
-/// The error code of a worker that does not have this version of the skill.
-const NOT_SERVED: &str = "NOT_SERVED";
-
-/// How often such a call is sent again. During an upgrade, old and new workers share a subject, and the broker
-/// selects one at random.
-const NOT_SERVED_RESENDS: usize = 32;
 
 /// The conditions of a request.
 #[derive(Debug, Clone, Copy)]
@@ -153,20 +151,6 @@ impl Call {
             // Even a sleep of zero length can take up to a millisecond.
             sleep_until((Instant::now() + after).min(until)).await;
         }
-        let mut answered = self.send(name, until, how).await;
-        for _ in 0..NOT_SERVED_RESENDS {
-            let is_not_served = answered.as_ref().is_err_and(|failure| {
-                failure.code == NOT_SERVED && failure.outcome == EffectOutcome::NotDone
-            });
-            if !is_not_served {
-                break;
-            }
-            answered = self.send(name, until, how).await;
-        }
-        answered
-    }
-
-    async fn send(&self, name: &str, until: Instant, how: How) -> Result<Answered, Failure> {
         let How { apart, before } = how;
         let timeout = until.saturating_duration_since(Instant::now());
         if timeout.is_zero() {
@@ -175,7 +159,13 @@ impl Call {
         let request = self.request(name, timeout, apart);
         let asked = before != Before::Never;
         match exchange(self.journal.as_ref(), request).await {
-            Ok(reply) => read(&reply),
+            Ok(reply) => read(&reply).map_err(|failure| {
+                if failure.unsent {
+                    unsent(failure, before)
+                } else {
+                    failure
+                }
+            }),
             Err(ExchangeError::Request(error)) => unanswered(error, how),
             Err(ExchangeError::Reply(failure)) => Err(failure),
             Err(ExchangeError::NotDelivered(failure)) => Err(Failure {
@@ -187,6 +177,15 @@ impl Call {
                 ..failure
             }),
         }
+    }
+
+    /// Returns whether the action is declared as a read, in the step's version and in the current one.
+    fn reads_only(&self) -> bool {
+        let (workspace, pin, name) = (&self.workspace, &self.step.uses, &self.step.action);
+        let is_read = |action: &ActionDefinition| action.effect == Effect::Read;
+        let pinned = self.catalogue.action(workspace, pin, name);
+        let current = self.catalogue.successor(workspace, pin, name);
+        pinned.is_some_and(|(_, action)| is_read(action)) && current.is_none_or(is_read)
     }
 
     fn request(&self, name: &str, timeout: Duration, apart: bool) -> Request {
@@ -216,6 +215,7 @@ impl Call {
             ("Cp-Step".to_owned(), self.started.step_id.to_string()),
             ("Cp-Accepts".to_owned(), "native, chunks".to_owned()),
             ("Cp-Token".to_owned(), self.token.clone()),
+            ("Cp-Reads-Only".to_owned(), self.reads_only().to_string()),
         ];
         let own = self.context().as_ref().map(span::traceparent);
         let traceparent = own.or_else(|| self.traceparent.clone());
@@ -232,6 +232,19 @@ impl Call {
     }
 }
 
+/// The failure of a request that reached no worker or no tool. An earlier request may have reached one.
+fn unsent(failure: Failure, before: Before) -> Failure {
+    Failure {
+        outcome: if before == Before::Never {
+            EffectOutcome::NotDone
+        } else {
+            EffectOutcome::Unknown
+        },
+        unsent: matches!(before, Before::Never | Before::ByOthers),
+        ..failure
+    }
+}
+
 /// The meaning of a request that got no reply.
 fn unanswered(error: RequestError, How { apart, before }: How) -> Result<Answered, Failure> {
     let asked = before != Before::Never;
@@ -245,18 +258,14 @@ fn unanswered(error: RequestError, How { apart, before }: How) -> Result<Answere
         {
             Ok(Answered::InProgress)
         }
-        RequestError::NoResponders { subject } => Err(Failure {
-            code: "NO_WORKER".to_owned(),
-            message: Some(format!("no worker serves `{subject}`")),
-            retryable: true,
-            outcome: if asked {
-                EffectOutcome::Unknown
-            } else {
-                EffectOutcome::NotDone
-            },
-            unsent: matches!(before, Before::Never | Before::ByOthers),
-            native: None,
-        }),
+        RequestError::NoResponders { subject } => {
+            let message = format!("no worker serves `{subject}`");
+            let failure = Failure {
+                retryable: true,
+                ..Failure::permanent("NO_WORKER", &message, EffectOutcome::NotDone)
+            };
+            Err(unsent(failure, before))
+        }
         // The case is the same as for a worker that is still working.
         RequestError::NotConnected { .. } if asked => Ok(Answered::InProgress),
         error @ RequestError::NotConnected { .. } => {

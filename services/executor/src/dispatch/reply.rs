@@ -2,7 +2,7 @@
 
 use contracts::{
     canonical::{decimal, reading::Reader},
-    events::executor::EffectOutcome,
+    events::executor::{EffectOutcome, Unavailable},
     size::RESULT_BYTES_MAX,
 };
 use domain::{
@@ -60,6 +60,9 @@ pub(super) fn read(payload: &[u8]) -> Result<Answered, Failure> {
             .filter(|it| !it.is_null())
     };
     let native = take("native");
+    let unavailable = take("unavailable").map(serde_json::from_value).transpose();
+    let unavailable =
+        unavailable.map_err(|error| invalid(&format!("invalid `unavailable`: {error}")))?;
     let keep_invalid_output = match take("keepInvalidOutput") {
         None => false,
         Some(Value::Bool(keep)) => keep,
@@ -71,7 +74,7 @@ pub(super) fn read(payload: &[u8]) -> Result<Answered, Failure> {
             native,
             keep_invalid_output,
         }))),
-        Ok(WorkerReply::Error(error)) => Err(failure(error, native)),
+        Ok(WorkerReply::Error(error)) => Err(failure(error, native, unavailable)),
         Ok(WorkerReply::InProgress(_)) => Ok(Answered::InProgress),
         Ok(WorkerReply::Accepted(accepted)) => Ok(Answered::Done(Done::Later {
             within_ms: accepted.expires_after_ms.unwrap_or(ACCEPTED_MS_DEFAULT),
@@ -82,7 +85,7 @@ pub(super) fn read(payload: &[u8]) -> Result<Answered, Failure> {
     }
 }
 
-fn failure(error: WorkerError, native: Option<Value>) -> Failure {
+fn failure(error: WorkerError, native: Option<Value>, unavailable: Option<Unavailable>) -> Failure {
     // Short numbers take more room in an event than in JSON.
     let bytes = native.as_ref().map_or(0, size);
     if bytes > RESULT_BYTES_MAX {
@@ -91,6 +94,7 @@ fn failure(error: WorkerError, native: Option<Value>) -> Failure {
     if (error.message.iter().chain([&error.code])).any(|text| decimal::digits(text).is_some()) {
         return invalid("the `code` and the `message` of an error must be strings");
     }
+    let unavailable = unavailable.filter(|_| !error.may_have_been_done);
     Failure {
         code: workers_code(&error.code)
             .chars()
@@ -107,7 +111,8 @@ fn failure(error: WorkerError, native: Option<Value>) -> Failure {
         } else {
             EffectOutcome::NotDone
         },
-        unsent: false,
+        unsent: unavailable.is_some(),
+        unavailable,
         native,
     }
 }

@@ -129,9 +129,12 @@ payload! {
         /// Set where the step is tried again.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         next_attempt_at: Option<Timestamp>,
-        /// Whether no worker was there to take the call: the step waits for one, and it was no try.
+        /// Whether the call reached no worker, or no tool. The step waits, and uses up no try.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         unsent: bool,
+        /// Set if the worker reported that its tool cannot take the call yet.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        unavailable: Option<Unavailable>,
         /// The tool's error in its own protocol. The control plane does not interpret it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         native: Option<Value>,
@@ -214,6 +217,18 @@ pub enum ProposalReason {
     PolicyChanged,
     /// It is about to start, and its verdict depends on the time or on a limit.
     AboutToStart,
+}
+
+/// A worker's request to wait for its tool, which is unreachable or limits the rate of calls.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Unavailable {
+    /// The shortest pause before the next call.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_after_ms: Option<u64>,
+    /// The longest wait, up to 15 minutes. The default is the step's timeout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_ms: Option<u64>,
 }
 
 /// Whether a failed effect may have happened.

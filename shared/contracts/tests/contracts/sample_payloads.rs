@@ -495,6 +495,7 @@ fn runs(event: EventName) -> Value {
             "outcome": "unknown",
             "nextAttemptAt": LATER,
             "unsent": true,
+            "unavailable": { "retryAfterMs": 2000, "waitMs": 30000 },
             "native": { "isError": true },
         })),
         EventName::StepSkipped => {

@@ -5,7 +5,7 @@ use contracts::{
     event::Event,
     events::{
         RULES,
-        executor::{EffectOutcome, StepAccepted, StepCompleted, StepFailed},
+        executor::{EffectOutcome, StepAccepted, StepCompleted, StepFailed, Unavailable},
         intake::{ReportedOutcome, StepReported},
     },
     facts::value_digest,
@@ -163,6 +163,7 @@ impl Outcome {
                 // A reported failure means that the effect did not happen.
                 outcome: EffectOutcome::NotDone,
                 unsent: false,
+                unavailable: None,
                 native: None,
             }),
         }
@@ -197,8 +198,10 @@ pub struct Failure {
     pub message: Option<String>,
     pub retryable: bool,
     pub outcome: EffectOutcome,
-    /// Set if no worker was there to take the call.
+    /// Set if the call reached no worker, or no tool.
     pub unsent: bool,
+    /// The worker's request to wait for its tool.
+    pub unavailable: Option<Unavailable>,
     /// The tool's error in its own protocol.
     pub native: Option<Value>,
 }
@@ -212,6 +215,7 @@ impl Failure {
             retryable: false,
             outcome,
             unsent: false,
+            unavailable: None,
             native: None,
         }
     }
@@ -232,6 +236,7 @@ impl Failure {
             retryable: true,
             outcome: EffectOutcome::Unknown,
             unsent: false,
+            unavailable: None,
             native: None,
         }
     }
@@ -244,6 +249,7 @@ impl Failure {
             retryable: false,
             outcome: EffectOutcome::NotDone,
             unsent: false,
+            unavailable: None,
             native: None,
         }
     }
@@ -430,17 +436,21 @@ pub(super) fn failed(
     failure: &Failure,
     now: Timestamp,
 ) -> Event {
-    let unsent = failure.unsent && known.rules.wait_for_workers();
+    let look = next_look(known, step, state, failure.unavailable, now);
+    // Once the wait for a tool is over, the failure counts like any other.
+    let awaits_tool = failure.unsent && failure.unavailable.is_some() && look.is_some();
+    let awaits_worker = failure.unsent && failure.unavailable.is_none();
+    let unsent = (awaits_tool || awaits_worker) && known.rules.wait_for_workers();
     // A full history has room for one attempt to undo each step.
     let is_full = step.undoes.is_some() && known.head.version >= known.rules.events_max();
-    let next_attempt_at = if !known.moves(state) || !failure.retryable || is_full {
+    let next_attempt_at = if !known.moves(state) || !(failure.retryable || awaits_tool) || is_full {
         None
     } else if failure.outcome == EffectOutcome::Unknown && run.asks_before_repeat(step, known.rules)
     {
         // Only a person may decide on another attempt.
         None
     } else if unsent {
-        next_look(known, step, state, now)
+        look
     } else {
         let tries = state.tries_after(&failure.code, false);
         (tries < step.retry.max_attempts).then(|| {
@@ -460,6 +470,7 @@ pub(super) fn failed(
         outcome: failure.outcome,
         next_attempt_at,
         unsent,
+        unavailable: failure.unavailable,
         native: failure.native.clone(),
         rules: RULES,
     }
@@ -479,15 +490,26 @@ const LOOK_MS_MIN: u64 = 1_000;
 const LOOK_MS_MAX: u64 = 10_000;
 const LOOKS_MAX: u64 = 100;
 
-/// Returns the time of the next look for a missing worker: after a quarter of the time waited so
-/// far, so that a short absence is soon over. Returns `None` once the step has waited long enough.
-fn next_look(known: &Known, step: &PlanStep, state: &Step, now: Timestamp) -> Option<Timestamp> {
-    let most = step.timeout_ms.max(WORKER_AWAITED_MS);
+/// Returns the time of the next call to a missing worker or an unavailable tool: after a quarter of the
+/// time waited so far, so that a short absence is soon over. Returns `None` once the step has waited long
+/// enough, or if the tool requests a pause beyond that.
+fn next_look(
+    known: &Known,
+    step: &PlanStep,
+    state: &Step,
+    tool: Option<Unavailable>,
+    now: Timestamp,
+) -> Option<Timestamp> {
+    let longest = step.timeout_ms.max(WORKER_AWAITED_MS);
+    let most = tool.map_or(longest, |it| {
+        it.wait_ms.unwrap_or(step.timeout_ms).min(longest)
+    });
+    let pause = tool.and_then(|it| it.retry_after_ms).unwrap_or(0);
     let awaited = now.since_ms(state.awaits_worker_since.unwrap_or(now));
-    let left = most.checked_sub(awaited).filter(|left| *left > 0)?;
+    let left = most.checked_sub(awaited).filter(|left| *left > pause)?;
     let interval = (awaited / 4).clamp(LOOK_MS_MIN, LOOK_MS_MAX.max(most / LOOKS_MAX));
     let key = idempotency_key(known.id, &step.id, 0);
-    Some(now.plus_ms(jittered(interval, state.attempts, &key).min(left)))
+    Some(now.plus_ms(jittered(interval, state.attempts, &key).clamp(pause, left)))
 }
 
 /// Returns the delay before the next try. It doubles with every try up to the cap. The upper half

@@ -149,6 +149,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later evaluate an old version of an action at least as strictly as the current one.
+    pub const fn inherit_raised_effects(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 2 and later stop a run once its execution has this many events.
     pub(crate) const fn events_max(self) -> u64 {
         if self.0 < 2 { u64::MAX } else { EVENTS_MAX }

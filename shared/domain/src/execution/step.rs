@@ -64,7 +64,7 @@ pub struct Step {
     pub doubts: BTreeMap<u32, Doubt>,
     /// The last failed attempt, as long as the step is not done.
     pub failure: Option<Arc<StepFailed>>,
-    /// The time since which no worker has been there to take the calls.
+    /// The time since which calls have reached no worker, or no tool.
     pub awaits_worker_since: Option<Timestamp>,
     /// The hold that kept the step from going on when the executor last looked.
     pub held: Option<Arc<Hold>>,

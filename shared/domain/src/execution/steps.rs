@@ -573,6 +573,7 @@ fn abandoned(
         outcome,
         next_attempt_at: None,
         unsent: false,
+        unavailable: None,
         native: None,
         rules: RULES,
     }

@@ -401,6 +401,15 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
                 ..then(explained, next, [])
             })
         }
+        StepStatus::RetryWait if step.awaits_tool == Some(true) => {
+            let why = bare(step.error_message.as_deref().unwrap_or("it is unavailable"));
+            let text = format!("Step `{}` waits for its tool: {why}.", step.id);
+            Some(Explained {
+                step_id: Some(step.id.clone()),
+                until: step.next_attempt_at,
+                ..say(Standing::Worker, text)
+            })
+        }
         StepStatus::RetryWait => {
             let at = step.next_attempt_at?;
             let code = step.error_code.as_deref().unwrap_or("FAILED");

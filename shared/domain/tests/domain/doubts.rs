@@ -3,7 +3,7 @@
 
 use contracts::{
     event::{Event, Service},
-    events::executor::EffectOutcome,
+    events::executor::{EffectOutcome, Unavailable},
     operations::execution::{ExecutionRecord, StepStatus, StepSummary},
     plan::Status,
 };
@@ -43,6 +43,7 @@ fn no_worker(step: &str, attempt: u32) -> Input {
         retryable: true,
         outcome: EffectOutcome::NotDone,
         unsent: true,
+        unavailable: None,
         native: None,
     };
     Input::Result(step.parse().unwrap(), attempt, Outcome::Failed(failure))
@@ -336,6 +337,38 @@ fn what_never_runs_is_not_pending_and_what_was_rejected_says_so() {
     assert_eq!(rejected.error_code.as_deref(), Some("APPROVAL_REJECTED"));
     assert!(rejected.error_message.unwrap().contains("`ann`"));
     assert_eq!(summary(&world, "b").status, StepStatus::Skipped);
+}
+
+fn tool_unavailable(attempt: u32, retry_after_ms: u64) -> Input {
+    let failure = Failure {
+        unsent: true,
+        unavailable: Some(Unavailable {
+            retry_after_ms: Some(retry_after_ms),
+            wait_ms: Some(60_000),
+        }),
+        ..Failure::permanent("API_BUSY", "slow down", EffectOutcome::NotDone)
+    };
+    Input::Result("pay".parse().unwrap(), attempt, Outcome::Failed(failure))
+}
+
+#[test]
+fn a_step_waits_for_its_tool_as_long_as_the_worker_requests() {
+    let world = paying()
+        .when(tool_unavailable(1, 40_000))
+        .then(["pay failed #1: API_BUSY, again"]);
+    let waiting = summary(&world, "pay");
+    assert_eq!(
+        (waiting.awaits_tool, waiting.next_attempt_at),
+        (Some(true), Some(at(world.now).plus_ms(40_000)))
+    );
+    // A second pause would end after the minute.
+    let later = world.now + 40_000;
+    let world = world
+        .at(later)
+        .when_timer(1)
+        .when(tool_unavailable(2, 40_000))
+        .then(["pay failed #2: API_BUSY"]);
+    assert_eq!(summary(&world, "pay").may_have_been_done, None);
 }
 
 /// Replay derives the decisions of an earlier version as they were made.

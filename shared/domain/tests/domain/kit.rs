@@ -502,6 +502,7 @@ pub fn failed(step: &str, attempt: u32) -> Input {
         retryable: true,
         outcome: EffectOutcome::NotDone,
         unsent: false,
+        unavailable: None,
         native: None,
     };
     Input::Result(step.parse().unwrap(), attempt, Outcome::Failed(failure))

@@ -43,6 +43,7 @@ fn an_attempt_that_was_never_sent_is_no_try() {
             retryable: true,
             outcome: EffectOutcome::NotDone,
             unsent: false,
+            unavailable: None,
             native: None,
         };
         Input::Result("a".parse().unwrap(), attempt, Outcome::Failed(failure))

@@ -15,6 +15,8 @@ use domain::{
 };
 use skills::{fault::Code, verify::Request};
 
+use crate::facts::CAUTIONS;
+
 /// The first version of the rules under which a publisher may use one entry point for several
 /// skills. Since then, a name that somebody else holds is a fault of the manifest, and its
 /// publisher is trusted as before.
@@ -108,15 +110,6 @@ fn entry_point_of_another(
         holder.pin.key, holder.publisher
     ))
 }
-
-/// Labels that ask for caution. An action that has one must not lose it.
-const CAUTIONS: [&str; 5] = [
-    "external",
-    "money",
-    "personal",
-    "secret",
-    contracts::manifest::OPEN_WORLD,
-];
 
 /// Actions that would be judged more leniently than in any version that was ever installed. Every
 /// version counts, because a version that leaves an action out does not turn it into a different

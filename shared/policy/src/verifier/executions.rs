@@ -169,7 +169,13 @@ impl Judging<'_> {
         };
         let intact = compiled.plan.hash().ok() == Some(compiled.deterministic_hash);
         let answer = if intact {
-            match facts::of_plan(&known.intent, &compiled.plan, &known.workspace, catalogue) {
+            match facts::of_plan(
+                known.rules,
+                &known.intent,
+                &compiled.plan,
+                &known.workspace,
+                catalogue,
+            ) {
                 Ok(facts) => {
                     let engine = judge.active(&known.workspace, catalogue);
                     let facts = ledger.plan(engine.as_deref(), as_recorded(facts), now, record);
@@ -214,6 +220,7 @@ impl Judging<'_> {
         let basis = basis(&known.workspace, catalogue, engine_version);
         let judged = &proposed.run.judged;
         let drawn = facts::of_step(
+            known.rules,
             &judged.compiled.plan,
             proposed.step,
             proposed.inputs,
@@ -221,7 +228,7 @@ impl Judging<'_> {
             catalogue,
         );
         let facts = match drawn {
-            Ok(facts) => facts::under_rules(facts, known.rules),
+            Ok(facts) => facts,
             Err(unresolved) => {
                 // The facts from the first verdict still describe the step.
                 let facts = proposed.planned.clone();

@@ -2,6 +2,7 @@
 //! amount.
 
 use contracts::facts::{Misfit, StepFacts};
+use domain::execution::rules::Rules;
 use expect_test::expect;
 use policy::{facts::of_step, judge::judge_plan};
 use serde_json::{Value, json};
@@ -199,7 +200,15 @@ fn an_output_that_states_no_amount_is_found_by_the_second_verdict() {
     let id = "pay".parse().unwrap();
     let provisional = &judge_plan(Some(&engine), &facts, &plan).steps[&id];
     let inputs = euros(&json!("20000"));
-    let second = of_step(&plan, &id, &inputs, &workspace(), &catalogue()).unwrap();
+    let second = of_step(
+        Rules::NEWEST,
+        &plan,
+        &id,
+        &inputs,
+        &workspace(),
+        &catalogue(),
+    )
+    .unwrap();
     let judged = policy::judge::judge_step(Some(&engine), &facts, &id, &second, provisional);
     expect![[r#"
         blocked high by all

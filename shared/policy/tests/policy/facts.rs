@@ -2,6 +2,7 @@ use contracts::{
     facts::{PlanFlow, StepFacts, TextSignal},
     plan::Plan,
 };
+use domain::execution::rules::Rules;
 use expect_test::{Expect, expect};
 use policy::facts::{Unresolved, of_plan, of_step};
 use serde_json::{Value, json};
@@ -16,6 +17,7 @@ fn at_plan_time(uses: &str, with: Value) -> StepFacts {
 
 fn second(plan: &Plan, step: &str, inputs: &Value) -> Result<StepFacts, Unresolved> {
     of_step(
+        Rules::NEWEST,
         plan,
         &step.parse().unwrap(),
         inputs,
@@ -97,12 +99,19 @@ fn effect_risk_labels_and_publisher_come_from_the_catalogue() {
 fn an_action_that_the_catalogue_does_not_hold_has_no_facts() {
     let mut plan = plan(&[("look", "orders/lookup", json!({}))]);
     plan.steps[0].action = "erase".parse().unwrap();
-    let unknown = of_plan(&intent("x"), &plan, &workspace(), &catalogue()).unwrap_err();
+    let unknown = of_plan(
+        Rules::NEWEST,
+        &intent("x"),
+        &plan,
+        &workspace(),
+        &catalogue(),
+    )
+    .unwrap_err();
     expect!["step `look` uses action `erase` of `orders@1.0.0#1c168adb00d208e42f93314529f1fa9c0427eb63233ceda95a5db52b7012a719`, which the catalogue does not hold; compile the plan again"].assert_eq(&unknown.to_string());
 
     let elsewhere = "elsewhere".parse().unwrap();
     plan.steps[0].action = "lookup".parse().unwrap();
-    assert!(of_plan(&intent("x"), &plan, &elsewhere, &catalogue()).is_err());
+    assert!(of_plan(Rules::NEWEST, &intent("x"), &plan, &elsewhere, &catalogue()).is_err());
     let missing = second(&plan, "other", &json!({})).unwrap_err();
     assert!(matches!(missing, Unresolved::Step(_)));
 }

@@ -1,4 +1,5 @@
 use contracts::{bundle::Trust, plan::Verdict};
+use domain::execution::rules::Rules;
 use expect_test::expect;
 use policy::{
     facts::of_step,
@@ -110,7 +111,15 @@ fn taking_trust_away_blocks_what_was_judged_before() {
     let plan = plan(&[("note", "notes/add", json!({ "x": 1 }))]);
     let facts = facts("do it", &plan);
     let id = "note".parse().unwrap();
-    let step = of_step(&plan, &id, &json!({ "x": 1 }), &workspace(), &catalogue()).unwrap();
+    let step = of_step(
+        Rules::NEWEST,
+        &plan,
+        &id,
+        &json!({ "x": 1 }),
+        &workspace(),
+        &catalogue(),
+    )
+    .unwrap();
     let provisional = &judge_plan(Some(&shipped()), &facts, &plan).steps[&id];
     assert_eq!(provisional.verdict, Verdict::Autonomous);
 

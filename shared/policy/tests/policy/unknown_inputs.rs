@@ -1,6 +1,7 @@
 //! Steps whose inputs come from outputs: the provisional verdict, and the second one.
 
 use contracts::plan::{Plan, RiskTier, Verdict};
+use domain::execution::rules::Rules;
 use expect_test::{Expect, expect};
 use policy::{
     engine::Engine,
@@ -20,7 +21,15 @@ pub fn check_second(engine: &Engine, plan: &Plan, step: &str, inputs: Value, exp
     let facts = facts("do it", plan);
     let id = step.parse().unwrap();
     let provisional = &judge_plan(Some(engine), &facts, plan).steps[&id];
-    let second = of_step(plan, &id, &inputs, &workspace(), &catalogue()).unwrap();
+    let second = of_step(
+        Rules::NEWEST,
+        plan,
+        &id,
+        &inputs,
+        &workspace(),
+        &catalogue(),
+    )
+    .unwrap();
     let judged = judge_step(Some(engine), &facts, &id, &second, provisional);
     expected.assert_eq(&line(&judged));
 }
@@ -218,7 +227,15 @@ fn the_second_verdict_opens_nothing_and_keeps_to_its_step() {
     let permitting = everything_is_permitted();
     let id = "pay".parse().unwrap();
     let inputs = json!({ "amount": { "minor": 5, "currency": "EUR" } });
-    let step = of_step(&plan, &id, &inputs, &workspace(), &catalogue()).unwrap();
+    let step = of_step(
+        Rules::NEWEST,
+        &plan,
+        &id,
+        &inputs,
+        &workspace(),
+        &catalogue(),
+    )
+    .unwrap();
 
     let provisional = judge_plan(Some(&engine(&bundle(""))), &facts, &plan).steps[&id].clone();
     let judged = judge_step(Some(&permitting), &facts, &id, &step, &provisional);

@@ -20,6 +20,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::catalogue::Catalogue;
+use domain::execution::rules::Rules;
 use policy::engine::Engine;
 use serde_json::{Value, json};
 
@@ -202,7 +203,14 @@ pub fn plan(steps: &[(&str, &str, Value)]) -> Plan {
 }
 
 pub fn facts(text: &str, plan: &Plan) -> Facts {
-    policy::facts::of_plan(&intent(text), plan, &workspace(), &catalogue()).unwrap()
+    policy::facts::of_plan(
+        Rules::NEWEST,
+        &intent(text),
+        plan,
+        &workspace(),
+        &catalogue(),
+    )
+    .unwrap()
 }
 
 pub fn bundle(policies: &str) -> Bundle {

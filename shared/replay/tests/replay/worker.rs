@@ -33,6 +33,7 @@ impl Worker {
                 retryable,
                 outcome: EffectOutcome::NotDone,
                 unsent: false,
+                unavailable: None,
                 native: None,
             }));
         self

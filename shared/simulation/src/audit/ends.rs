@@ -154,11 +154,18 @@ impl Execution {
             format!("attempt {number} of step `{id}` failed, and {under_way:?} is under way")
         })?;
         let mut is_awaited = false;
+        let pause = event
+            .unavailable
+            .and_then(|it| it.retry_after_ms)
+            .unwrap_or(0);
         if event.unsent {
             step.tries = step.tries.saturating_sub(1);
             let since = *step.awaits_worker_since.get_or_insert(event.failed_at);
-            let most = step.timeout_ms.max(WORKER_AWAITED_MS);
-            is_awaited = event.failed_at.since_ms(since) < most;
+            let most = match event.unavailable {
+                Some(tool) => tool.wait_ms.unwrap_or(step.timeout_ms),
+                None => step.timeout_ms.max(WORKER_AWAITED_MS),
+            };
+            is_awaited = event.failed_at.since_ms(since) + pause < most;
         } else {
             step.awaits_worker_since = None;
         }
@@ -174,7 +181,7 @@ impl Execution {
             step.tries < step.retry.max_attempts
         };
         let asks = is_unknown && step.asks;
-        let again = event.retryable && !is_stopping && left && !asks;
+        let again = (event.retryable || event.unsent) && !is_stopping && left && !asks;
         ensure(tried_again == again, Rule::Tries, || {
             format!(
                 "after {} of {} tries of step `{id}`, `{}` (retryable: {}) is tried again: {tried_again}",
@@ -182,13 +189,13 @@ impl Execution {
             )
         })?;
         if let Some(at) = event.next_attempt_at {
-            let most = if event.unsent {
-                LOOK_MS_MAX
+            let (least, most) = if event.unsent {
+                (pause, LOOK_MS_MAX.max(pause))
             } else {
-                step.retry.backoff_ms_max
+                (0, step.retry.backoff_ms_max)
             };
             let latest = event.failed_at.plus_ms(most);
-            let backs_off = event.failed_at <= at && at <= latest;
+            let backs_off = event.failed_at.plus_ms(least) <= at && at <= latest;
             ensure(backs_off, Rule::Tries, || {
                 let failed_at = event.failed_at;
                 format!("step `{id}` failed at {failed_at} and is tried again at {at}")

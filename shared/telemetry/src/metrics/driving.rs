@@ -119,6 +119,8 @@ impl Driving {
         }
         if let Event::StepFailed(failed) = event
             && failed.unsent
+            // A rate limit is no outage.
+            && failed.unavailable.is_none_or(|it| it.retry_after_ms.is_none())
         {
             self.unserved.inc();
         }

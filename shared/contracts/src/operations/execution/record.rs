@@ -170,6 +170,8 @@ message! {
         /// Set if the step completed with an output that deviates from the action's output schema:
         /// the number of deviations. `includePayloads` lists them.
         output_deviations: u32,
+        /// Set while the step waits for a tool that is unreachable or limits the rate of calls.
+        awaits_tool: bool,
     }
 
     /// Who gave a step other inputs, and why.

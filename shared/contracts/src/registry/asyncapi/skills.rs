@@ -134,6 +134,18 @@ impl Answer {
             });
             properties.insert("native".to_owned(), native);
         }
+        if self.member == "error" {
+            let milliseconds = |description| json!({ "description": description, "type": "integer", "minimum": 0 });
+            let unavailable = json!({
+                "description": "The call did not reach the tool. The step waits and is called again, without using up a try.",
+                "type": "object",
+                "properties": {
+                    "retryAfterMs": milliseconds("The shortest pause before the next call."),
+                    "waitMs": milliseconds("The longest wait, up to 15 minutes. The default is the step's timeout."),
+                },
+            });
+            properties.insert("unavailable".to_owned(), unavailable);
+        }
         if self.member == "output" {
             let keep = json!({
                 "description": "Complete the step even if the output deviates from the action's schema.",
@@ -203,6 +215,11 @@ fn call_headers() -> Vec<Header> {
             json!({ "type": "string" }),
             "The extensions that the executor supports, separated by commas: `native` for the optional \
              fields of a reply, `chunks` for replies over 1 MiB.",
+        ),
+        sometimes(
+            "Cp-Reads-Only",
+            json!({ "enum": ["true", "false"] }),
+            "Whether the signed manifest declares the action as a read.",
         ),
         traceparent(),
         tracestate(),

@@ -465,6 +465,7 @@ fn outcome_of(end: End) -> Outcome {
             retryable,
             outcome: contracts::events::executor::EffectOutcome::NotDone,
             unsent: false,
+            unavailable: None,
             native: None,
         })
     };

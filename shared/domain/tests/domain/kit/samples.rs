@@ -539,6 +539,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
             outcome: executor::EffectOutcome::NotDone,
             next_attempt_at: None,
             unsent: false,
+            unavailable: None,
             native: None,
             rules,
         }
