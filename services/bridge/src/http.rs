@@ -1,6 +1,7 @@
 //! The operations of an HTTP API, as actions.
 //!
 //! * `request`: builds a request from the inputs of a call
+//! * `routes`: rejects a path that belongs to another operation
 //! * `response`: converts a response to an output
 //! * `outcome`: decides whether the operation took effect
 //! * [`import`]: the actions that an OpenAPI document describes
@@ -10,6 +11,7 @@ mod media;
 mod outcome;
 mod request;
 mod response;
+mod routes;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -18,7 +20,7 @@ use reqwest::{Request, StatusCode, Url, header::LOCATION};
 use tokio::time::{Instant, timeout_at};
 use worker::{Call, Failure, Reply, Response, Unavailable};
 
-use self::{outcome::Unanswered, response::Received};
+use self::{outcome::Unanswered, response::Received, routes::Routes};
 use crate::{
     file::{HttpAction, HttpApi, Unusable},
     remote::{Connection, Credentials},
@@ -30,6 +32,7 @@ const REDIRECTS_MAX: usize = 5;
 /// An HTTP API and the operations that the bridge serves.
 pub struct Api {
     operations: BTreeMap<ActionName, Operation>,
+    routes: Routes,
 }
 
 struct Operation {
@@ -40,6 +43,7 @@ struct Operation {
 impl Api {
     pub fn new(api: HttpApi) -> Result<Self, Unusable> {
         let default = Connection::new(&api.server)?;
+        let routes = Routes::of(&api);
         let mut others: BTreeMap<String, Connection> = BTreeMap::new();
         let mut operations = BTreeMap::new();
         for (name, action) in api.actions {
@@ -55,7 +59,7 @@ impl Api {
             let connection = own.unwrap_or(&default).clone();
             operations.insert(name, Operation { action, connection });
         }
-        Ok(Self { operations })
+        Ok(Self { operations, routes })
     }
 
     /// Calls the operation of an action and reports the outcome within the given time. The bridge never
@@ -66,7 +70,12 @@ impl Api {
             let message = format!("this bridge has no operation for `{}`", call.action);
             return failed("NOT_SERVED", message);
         };
-        let request = match request::of(operation.connection.url(), &operation.action, call) {
+        let request = match request::of(
+            operation.connection.url(),
+            &self.routes,
+            &operation.action,
+            call,
+        ) {
             Ok(request) => request,
             Err(reason) => return failed("INVALID_INPUT", reason),
         };

@@ -26,9 +26,9 @@ use serde_json::Value;
 
 pub use self::{
     access::{Access, Configured, OAuthClient, Scheme},
-    classification::classify,
+    classification::{classify, may_handle_secrets},
     merging::Change,
-    revision::{Previous, Revision, RevisionError, Snapshot, part_key, revise},
+    revision::{Previous, Revision, RevisionError, Snapshot, revise},
     splitting::Size,
 };
 use crate::file::{BridgeFile, BridgedSkill, Tools};

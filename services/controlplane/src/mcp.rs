@@ -22,7 +22,8 @@ pub mod requests;
 pub mod resources;
 pub mod result;
 pub mod schema;
-pub mod tools;
+pub mod staleness;
+mod tools;
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 

@@ -15,13 +15,14 @@ use contracts::{
     manifest::SkillManifest,
     operations::skill::{
         DisableInput, DisableOutput, InstallInput, InstallOutput, ListInput, ListOutput,
-        VerifyInput, VerifyOutput,
+        SkillStatus, SkillSummary, VerifyInput, VerifyOutput,
     },
     plan::Finding,
     position::Positions,
     registry::OperationName,
     time::Timestamp,
 };
+use domain::skill::part_number;
 use skills::review::{self, Review};
 
 use crate::{
@@ -322,6 +323,26 @@ async fn list(global: &Global, input: &ListInput) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Every version of every skill, including disabled ones.
+async fn all_versions(api: &Api) -> Result<Vec<SkillSummary>, Failure> {
+    let mut versions = Vec::new();
+    let mut input = ListInput {
+        include_disabled: Some(true),
+        limit: None,
+        offset: None,
+        cursor: None,
+        at_least: None,
+    };
+    loop {
+        let page: ListOutput = api.ask(OperationName::SkillList, &input).await?;
+        versions.extend(page.items);
+        input.cursor = page.next_cursor;
+        if input.cursor.is_none() {
+            return Ok(versions);
+        }
+    }
+}
+
 async fn disable(
     global: &Global,
     skill_key: SkillKey,
@@ -346,6 +367,25 @@ async fn disable(
             version.unwrap_or_default()
         )
     });
+    // The skill is disabled even if this identity may not list skills.
+    let versions = all_versions(&session.api).await.unwrap_or_default();
+    let parts = versions.iter().filter(|it| {
+        it.status == SkillStatus::Installed
+            && part_number(&input.skill_key, it.skill_key.as_str()).is_some()
+            && input
+                .version
+                .as_ref()
+                .is_none_or(|version| *version == it.version)
+    });
+    for SkillSummary {
+        skill_key, version, ..
+    } in parts
+    {
+        let warning = format!(
+            "`{skill_key}@{version}` is part of the same import and stays enabled: disable it too"
+        );
+        screen.aside().note("warning", &warning);
+    }
     Ok(())
 }
 

@@ -49,7 +49,7 @@ pub struct Approve {
     #[arg(long, conflicts_with = "step")]
     all: bool,
     /// Why, for the record
-    #[arg(long)]
+    #[arg(long, alias = "reason")]
     note: Option<String>,
     /// Do not ask before voting; needed where nobody can be asked: with `--json`, or without a
     /// terminal
@@ -64,7 +64,7 @@ pub struct Reject {
     /// The step; may be left out where only one waits
     step: Option<StepId>,
     /// Why, for the record and for who asked
-    #[arg(long, value_parser = said)]
+    #[arg(long, alias = "note", value_parser = said)]
     reason: String,
     /// Do not ask before voting; needed where nobody can be asked: with `--json`, or without a
     /// terminal

@@ -12,13 +12,21 @@ use contracts::{
     hold::PER_SECOND_MAX,
     subject::{AggregateId, AggregateKind},
 };
-use domain::{execution::waits::HOLD_LIFTED, hold::Holds};
+use domain::{
+    execution::{Execution, waits::HOLD_LIFTED},
+    hold::Holds,
+};
+use futures::future::join_all;
 use host::{aggregate, failpoint, process::Host, trouble::Trouble};
 use journal::{
     delivery::{Delivery, Message},
     timer::Timer,
 };
 use tokio::time::Instant;
+
+/// The most executions that are resumed in the order of their submission. Ordering reads each one's history.
+const ORDERED_MAX: usize = 1000;
+const READ_AT_ONCE: usize = 16;
 
 /// Sets the timers of all executions that wait for holds. Those that another hold covers wait on.
 pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
@@ -37,6 +45,9 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
         let _ = delivery.handle.in_progress().await;
     }
     tracing::info!(scope = %lifted.scope, executions = waiting.len(), "a hold is lifted");
+    if waiting.len() <= ORDERED_MAX {
+        waiting = oldest_first(host, delivery, waiting).await;
+    }
     let pace = u64::from(lifted.per_second.unwrap_or(PER_SECOND_MAX).max(1));
     let mut told = Instant::now();
     for (place, execution) in (0_u64..).zip(waiting) {
@@ -52,6 +63,30 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
         }
     }
     Ok(())
+}
+
+/// Sorts executions by the time of their submission. One that cannot be read is still resumed.
+async fn oldest_first(
+    host: &Host,
+    delivery: &Delivery,
+    executions: Vec<AggregateId>,
+) -> Vec<AggregateId> {
+    let mut dated = Vec::new();
+    for batch in executions.chunks(READ_AT_ONCE) {
+        dated.extend(
+            join_all(batch.iter().map(|id| async move {
+                let execution = aggregate::load::<Execution>(host.journal.as_ref(), id, 0)
+                    .await
+                    .ok();
+                let known = execution.as_ref().and_then(Execution::known);
+                (known.map(|known| known.intent.received_at), id.clone())
+            }))
+            .await,
+        );
+        let _ = delivery.handle.in_progress().await;
+    }
+    dated.sort_by_key(|(submitted_at, _)| *submitted_at);
+    dated.into_iter().map(|(_, id)| id).collect()
 }
 
 /// The lifting that a message tells of. A timer stands for a message that was put off.

@@ -56,7 +56,7 @@ pub(crate) async fn retry(call: &Call<'_>, input: ManyInput) -> Result<ManyOutpu
     let by = call.acting(input.by.as_ref())?;
     let reason = input.reason.as_deref();
     each(call, &input.execution_ids, |known, now| {
-        intake::retry(known, intake::last_run(known)?, &[], &by, reason, now)
+        intake::retry_in_bulk(known, &by, reason, now)
     })
     .await
 }

@@ -58,6 +58,10 @@ pub(crate) async fn resolve(
     })
     .await?;
     let unresolved = unresolved(&done.history, said.run_id);
+    let is_left =
+        done.history.state().known().is_some_and(|known| {
+            known.collected_at().is_some() && known.run_id() == Some(said.run_id)
+        });
     let next = RunId {
         number: said.run_id.number + 1,
         ..said.run_id
@@ -69,7 +73,7 @@ pub(crate) async fn resolve(
         status: status(&done.history),
         resolved_at: said.resolved_at,
         resolved_by: Some(said.by.id.clone()),
-        run_id: unresolved.is_empty().then_some(next),
+        run_id: (unresolved.is_empty() && !is_left).then_some(next),
         unresolved: (!unresolved.is_empty()).then_some(unresolved),
         position: Some(done.history.position()),
     })

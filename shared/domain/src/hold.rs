@@ -15,6 +15,8 @@ use contracts::{
     time::Timestamp,
 };
 
+use crate::{execution::rules::Rules, skill};
+
 /// The holds that one scope has had, one after the other.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Holds {
@@ -104,12 +106,21 @@ pub fn lift(
 
 /// The holds that are placed in a workspace.
 #[derive(Debug, Clone, Default)]
-pub struct Placed(BTreeMap<HoldScope, Arc<Hold>>);
+pub struct Placed(BTreeMap<HoldScope, Entry>);
+
+#[derive(Debug, Clone)]
+struct Entry {
+    hold: Arc<Hold>,
+    covers_parts: bool,
+}
 
 impl Placed {
     pub fn place(&mut self, workspace: &WorkspaceId, event: &HoldPlaced) {
         let hold = Arc::new(placed(workspace, event));
-        self.0.entry(event.scope.clone()).or_insert(hold);
+        let covers_parts = Rules::of(event.rules).is_none_or(Rules::hold_parts);
+        self.0
+            .entry(event.scope.clone())
+            .or_insert(Entry { hold, covers_parts });
     }
 
     pub fn lift(&mut self, event: &HoldLifted) {
@@ -118,7 +129,7 @@ impl Placed {
 
     /// The holds, the widest scope first.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Hold>> {
-        self.0.values()
+        self.0.values().map(|entry| &entry.hold)
     }
 
     /// The first hold that covers a step with this skill, in an execution that `asker` asked for.
@@ -128,12 +139,16 @@ impl Placed {
         skill: &SkillKey,
         publisher: Option<&str>,
     ) -> Option<&Arc<Hold>> {
-        self.iter().find(|hold| match &hold.scope {
+        let covering = self.0.values().find(|entry| match &entry.hold.scope {
             HoldScope::All => true,
             // A program that acts for somebody else is held back too.
             HoldScope::Actor(id) => *id == asker.id || Some(id) == asker.via.as_ref(),
             HoldScope::Publisher(id) => Some(id.as_str()) == publisher,
-            HoldScope::Skill(key) => key == skill,
-        })
+            HoldScope::Skill(key) => {
+                key == skill
+                    || (entry.covers_parts && skill::part_number(key, skill.as_str()).is_some())
+            }
+        });
+        covering.map(|entry| &entry.hold)
     }
 }

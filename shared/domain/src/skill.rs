@@ -162,6 +162,20 @@ impl Skill {
     }
 }
 
+/// The key of a part of a skill that is too large for one manifest: `shop`, `shop-part2` and so on.
+pub fn part_key(key: &SkillKey, number: usize) -> String {
+    match number {
+        1 => key.to_string(),
+        _ => format!("{key}-part{number}"),
+    }
+}
+
+/// The number of a further part, if `part` is the key of one.
+pub fn part_number(key: &SkillKey, part: &str) -> Option<usize> {
+    let number = part.strip_prefix(key.as_str())?.strip_prefix("-part")?;
+    number.parse().ok()
+}
+
 /// A request to install, as it was sent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Install {

@@ -179,7 +179,6 @@ fn step_facts(
     let current = catalogue.successor(workspace, &step.uses, &step.action);
     let current = current.filter(|_| rules.inherit_raised_effects());
     let current = current.unwrap_or(action);
-    let pointer = action.amount.as_ref().or(current.amount.as_ref());
     let mut labels = action.labels.clone();
     let cautions = current.labels.iter();
     labels.extend(
@@ -189,7 +188,13 @@ fn step_facts(
     );
     let mut visible_inputs = visible(current, inputs);
     visible_inputs.extend(visible(action, inputs));
-    let Stated { amount, unread } = pointer.map(stated).unwrap_or_default();
+    // The unit may have changed, so the larger reading counts.
+    let readings = [&current.amount, &action.amount]
+        .into_iter()
+        .flatten()
+        .map(stated);
+    let reading = readings.max_by_key(|it| it.amount.as_ref().map(|amount| amount.minor));
+    let Stated { amount, unread } = reading.unwrap_or_default();
     let sightings = signals::in_inputs(inputs, &step.with);
     Ok(StepFacts {
         uses: step.uses.clone(),

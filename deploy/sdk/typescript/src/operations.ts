@@ -603,6 +603,8 @@ export interface StepSummary {
   approval?: OpenApproval;
   /** Attempts made, takeovers included. */
   attempts: number;
+  /** Set while the step waits for a tool that is unreachable or limits the rate of calls. */
+  awaitsTool?: boolean;
   /**
    * The time since which the step waits for votes, or last did. This member and the next ones describe the run under
    * way, or an earlier run that completed the step.

@@ -14,7 +14,10 @@ use worker::{
 };
 
 use self::style::Escape;
-use super::media::{self, Media};
+use super::{
+    media::{self, Media},
+    routes::Routes,
+};
 use crate::{
     file::{HttpAction, Parameter, Place},
     remote::Credentials,
@@ -32,9 +35,14 @@ pub fn method(action: &HttpAction) -> Option<Method> {
 }
 
 /// Returns the request without credentials, or the reason why the inputs are invalid.
-pub fn of(base: &Url, action: &HttpAction, call: &Call) -> Result<Request, String> {
+pub fn of(
+    base: &Url,
+    routes: &Routes,
+    action: &HttpAction,
+    call: &Call,
+) -> Result<Request, String> {
     let method = method(action).ok_or_else(|| format!("invalid method `{}`", action.method))?;
-    let mut request = Request::new(method, url(base, action, &call.inputs)?);
+    let mut request = Request::new(method, url(base, routes, action, &call.inputs)?);
     *request.headers_mut() = headers(action, call)?;
     if let Some(body) = call.inputs.get(BODY) {
         let requested = call.inputs.get(MEDIA_TYPE).and_then(Value::as_str);
@@ -62,7 +70,7 @@ pub fn authenticated(request: &Request, url: &Url, credentials: &Credentials) ->
     Some(copy)
 }
 
-fn url(base: &Url, action: &HttpAction, inputs: &Value) -> Result<Url, String> {
+fn url(base: &Url, routes: &Routes, action: &HttpAction, inputs: &Value) -> Result<Url, String> {
     let mut target = action.path.clone();
     for (input, parameter, value) in parameters(action, inputs, Place::Path) {
         let Parameter { name, encoding, .. } = parameter;
@@ -76,6 +84,7 @@ fn url(base: &Url, action: &HttpAction, inputs: &Value) -> Result<Url, String> {
         target = target.replace(&format!("{{{name}}}"), &text);
     }
     let (path, fixed_query) = target.split_once('?').unwrap_or((&target, ""));
+    routes.check(action, path)?;
     let pairs = parameters(action, inputs, Place::Query).flat_map(|(_, parameter, value)| {
         let Parameter { name, encoding, .. } = parameter;
         style::pairs(name, &value, encoding, Escape::for_query(encoding))

@@ -159,7 +159,7 @@ fn broken(error: &ServiceError) -> Failure {
         ServiceError::TransportClosed => Failure::in_doubt(
             "TOOL_BROKE_OFF",
             format!(
-                "no complete response: the MCP server ended, or it sent more than {MESSAGE_BYTES_MAX} bytes"
+                "the connection closed without a response: the MCP server has probably stopped (a response of more than {MESSAGE_BYTES_MAX} bytes also closes it)"
             ),
         ),
         ServiceError::TransportSend(_) => Failure::in_doubt("TOOL_BROKE_OFF", error.to_string()),

@@ -143,7 +143,8 @@ impl Configured {
             // Swagger 2.0 has no other way to declare a bearer token.
             Some((name, Scheme::Header(header))) if header.eq_ignore_ascii_case(AUTHORIZATION) => {
                 self.notes.push(format!(
-                    "to send the file without the prefix `Bearer`, pass `--credential {name}=FILE`"
+                    "for another prefix than `Bearer`, such as `token`, write it into the file and pass \
+                     `--credential {name}=FILE`"
                 ));
                 self.add(name, &Scheme::Bearer, file)
             }

@@ -29,6 +29,13 @@ const TOTALS: &str = "amount money total payment";
 
 const LOCATORS: &str = "url uri href link endpoint host hostname domain website webhook";
 
+const SECRETS: &str = "token secret password credential";
+
+/// Returns whether the name of an action suggests that a secret is among its inputs or in its result.
+pub fn may_handle_secrets(name: &str) -> bool {
+    has_any(&words(name), SECRETS)
+}
+
 /// Adjusts the proposed effect, labels and amount of an action. `name` is any text that names the
 /// tool, and `open_world` is true if the tool declares that it reaches arbitrary outside parties.
 pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
@@ -56,10 +63,11 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
     }
     action.amount = total(&objects);
     action.risk = action.risk.max(DeclaredRisk::Medium);
-    // An action has one effect, so a label keeps the rules of the other one in force.
+    // An action has one effect, so a label keeps the rules of the other one in force. The label `external`
+    // would require approval for every payment, whatever a budget permits.
     match action.effect {
         Effect::Irreversible => drop(action.labels.insert("money".to_owned())),
-        Effect::External => drop(action.labels.insert("external".to_owned())),
+        Effect::External => drop(action.labels.insert(OPEN_WORLD.to_owned())),
         Effect::Read | Effect::Write | Effect::Money => {}
     }
     action.effect = action.effect.max(Effect::Money);
@@ -169,6 +177,13 @@ fn amounts(object: &Object<'_>) -> Vec<AmountPointer> {
             "currency" | "currencycode" | "currencyisocode"
         )
     });
+    let mut currencies = currency
+        .and_then(|name| object.fields.get(name))
+        .into_iter()
+        .flatten();
+    let default_currency = currencies.find_map(|schema| schema.get("default")?.as_str());
+    let default_currency =
+        default_currency.filter(|it| it.len() == 3 && it.chars().all(|c| c.is_ascii_alphabetic()));
     let candidates = object.fields.iter().filter_map(|(name, schemas)| {
         let name_words = words(name);
         let is_amount = match name_words.concat().as_str() {
@@ -195,7 +210,7 @@ fn amounts(object: &Object<'_>) -> Vec<AmountPointer> {
             minor: is_minor.then(|| pointer.clone()),
             decimal: (!is_minor).then_some(pointer),
             currency: currency.map(|name| join(&object.pointer, name)),
-            default_currency: None,
+            default_currency: default_currency.map(str::to_ascii_uppercase),
         })
     });
     candidates.collect()

@@ -4,8 +4,11 @@ use domain::schema::join;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// Fields whose parts make sense only together.
-const ATOMIC: [&str; 2] = ["/definition/amount", "/definition/retry"];
+/// Fields that a diff shows whole, and whose edit is kept even if the new proposal does not have them.
+const SMALL: [&str; 2] = ["/definition/amount", "/definition/retry"];
+
+/// A list that follows from the actions, so a diff omits it.
+const ROUTES: &str = "/tools/http/routes";
 
 /// Fields whose arrays are sets.
 const SETS: [&str; 2] = ["/labels", "/required"];
@@ -39,7 +42,7 @@ pub fn merge(
     }
     let is_one_of = |suffixes: &[&str]| suffixes.iter().any(|it| path.ends_with(it));
     match (edited, new) {
-        (Some(Value::Object(edited)), Some(Value::Object(new))) if !is_one_of(&ATOMIC) => {
+        (Some(Value::Object(edited)), Some(Value::Object(new))) => {
             let fields = names(new, edited).filter_map(|name| {
                 let base = base.and_then(|base| base.get(name));
                 let merged = merge(&join(path, name), base, edited.get(name), new.get(name))?;
@@ -54,7 +57,7 @@ pub fn merge(
             let added = new.iter().filter(|it| !edited.contains(it) && !is_old(it));
             Some(kept.chain(added).cloned().collect())
         }
-        (_, None) if !is_one_of(&ATOMIC) => None,
+        (_, None) if !is_one_of(&SMALL) => None,
         _ => edited.cloned(),
     }
 }
@@ -62,7 +65,7 @@ pub fn merge(
 /// Appends the differences between two documents.
 pub fn compare(path: &str, from: Option<&Value>, to: Option<&Value>, changes: &mut Vec<Change>) {
     match (from, to) {
-        _ if from == to => {}
+        _ if from == to || path.ends_with(ROUTES) => {}
         (Some(Value::Object(from)), Some(Value::Object(to))) => {
             for name in names(from, to) {
                 compare(&join(path, name), from.get(name), to.get(name), changes);
@@ -71,11 +74,11 @@ pub fn compare(path: &str, from: Option<&Value>, to: Option<&Value>, changes: &m
         _ => {
             let is_secret =
                 path.contains("/server") && CONFIDENTIAL.iter().any(|it| path.contains(it));
-            let is_atomic = ATOMIC.iter().any(|it| path.ends_with(it));
+            let is_small = SMALL.iter().any(|it| path.ends_with(it));
             let shown = |value: &Value| {
                 if is_secret {
                     Value::from("(not shown)")
-                } else if value.is_object() && !is_atomic {
+                } else if value.is_object() && !is_small {
                     Value::from("{…}")
                 } else {
                     value.clone()

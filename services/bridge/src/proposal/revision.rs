@@ -8,6 +8,7 @@ use contracts::{
     ids::{InvalidId, SkillKey, SkillVersion},
     manifest::SkillManifest,
 };
+use domain::skill::part_key;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -73,14 +74,6 @@ pub enum RevisionError {
     Name(#[from] InvalidId),
     #[error(transparent)]
     Digest(#[from] NotCanonical),
-}
-
-/// The key of a part: `shop`, `shop-part2` and so on.
-pub fn part_key(key: &SkillKey, number: usize) -> String {
-    match number {
-        1 => key.to_string(),
-        _ => format!("{key}-part{number}"),
-    }
 }
 
 /// Merges a proposal with the previous files. Unless `is_version_fixed`, changed manifests get a

@@ -15,14 +15,14 @@ const NUMBERS: &str = r#"{"rate":0.123456789012345678,"wei":10000000000000000000
 const HELLO: &str = r#"{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},"serverInfo":{"name":"n","version":"1"}}"#;
 const TOOLS: &str = r#"{"tools":[{"name":"echo","inputSchema":{"type":"object"},"outputSchema":{"type":"object"}}]}"#;
 
-/// Returns the numbers only if it received them with all their digits.
+/// Returns the numbers only if it received them with all their digits, or the argument `short`.
 const SCRIPT: &str = r#"
 while IFS= read -r message; do
     id=$(printf '%s\n' "$message" | sed -n 's/.*"id":\([0-9]*\).*/\1/p')
     case $message in
     *'"initialize"'*) result="\"result\":$1" ;;
     *'"tools/list"'*) result="\"result\":$2" ;;
-    *"$3"*) result="\"result\":{\"content\":[],\"structuredContent\":$3}" ;;
+    *"$3"* | *short*) result="\"result\":{\"content\":[],\"structuredContent\":$3}" ;;
     *'"id":'*) result='"error":{"code":-32601,"message":"unknown"}' ;;
     *) continue ;;
     esac
@@ -35,10 +35,14 @@ async fn echoes(server: Value) {
     let offered = import::ask(server, import::Timeouts::default()).await;
     let bridge = Served::with(offered.unwrap().found.tools).await;
     let inputs = Reader::LARGE_INPUT.value(NUMBERS.as_bytes()).unwrap();
-    let reply = bridge.call_with("echo", inputs, Duration::from_secs(30));
-    match reply.await {
-        Reply::Output(output) => assert_eq!(decimal::untag(&output.to_string()), NUMBERS),
-        reply => panic!("{reply:?}"),
+    for inputs in [inputs, json!({ "short": 1 })] {
+        match bridge
+            .call_with("echo", inputs, Duration::from_secs(30))
+            .await
+        {
+            Reply::Output(output) => assert_eq!(decimal::untag(&output.to_string()), NUMBERS),
+            reply => panic!("{reply:?}"),
+        }
     }
     bridge.done().await;
 }
@@ -57,7 +61,7 @@ async fn over_http() {
             let result = match request["method"].as_str().unwrap() {
                 "initialize" => format!(r#""result":{HELLO}"#),
                 "tools/list" => format!(r#""result":{TOOLS}"#),
-                _ if message.contains(NUMBERS) => {
+                _ if message.contains(NUMBERS) || message.contains("short") => {
                     format!(r#""result":{{"content":[],"structuredContent":{NUMBERS}}}"#)
                 }
                 _ if request["id"].is_null() => return StatusCode::ACCEPTED.into_response(),

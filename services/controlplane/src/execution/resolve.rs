@@ -76,8 +76,12 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         let status = screen.state(output.status.as_str());
         match (&output.run_id, output.unresolved.as_deref()) {
             (Some(run), _) => format!("goes on  as run {run}  {status}"),
-            (None, steps) => {
-                let steps = steps.into_iter().flatten().map(|step| format!("`{step}`"));
+            (None, None) => format!(
+                "recorded  not resumed, because its caller has received the failure and may have repeated the \
+                 request: use `execution retry` if it has not  {status}"
+            ),
+            (None, Some(steps)) => {
+                let steps = steps.iter().map(|step| format!("`{step}`"));
                 let steps = steps.collect::<Vec<_>>().join(", ");
                 format!("recorded  it goes on once {steps} is resolved too  {status}")
             }

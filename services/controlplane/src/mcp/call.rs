@@ -37,7 +37,8 @@ use tokio_util::sync::CancellationToken;
 use super::{
     catalogue::protocol_error,
     requests::{self, Requests, SessionKey},
-    result::{self, STEP},
+    result::{self, Replay, STEP},
+    staleness,
 };
 use crate::{
     api::Api,
@@ -111,8 +112,7 @@ pub enum Outcome {
     /// The execution, finished or not.
     Execution {
         output: Box<GetOutput>,
-        /// Whether an earlier request started it.
-        is_repeated: bool,
+        replay: Replay,
     },
 }
 
@@ -142,7 +142,7 @@ impl Request {
             None => Repetition::Joins(Join::Always),
         };
         self.submit(Intent {
-            text: format!("An agent calls `{}`.", action.uses),
+            text: text_of(action),
             draft,
             mode: None,
             repetition,
@@ -208,6 +208,14 @@ impl Request {
         let id = submitted.execution_id;
         let output = self.wait_for(id, intent.patience, !is_joined).await?;
         let is_repeated = is_joined || (key.is_some() && output.execution.collected_at.is_some());
+        let may_be_stale = is_joined && join == Some(Join::Always);
+        let replay = if may_be_stale && staleness::is_stale(&self.api, &output.execution).await {
+            Replay::Stale
+        } else if is_repeated {
+            Replay::Yes
+        } else {
+            Replay::No
+        };
         // A result that no later request can join needs no record.
         let is_joinable = match intent.repetition {
             Repetition::New => false,
@@ -221,7 +229,7 @@ impl Request {
         }
         Ok(Outcome::Execution {
             output: Box::new(output),
-            is_repeated,
+            replay,
         })
     }
 
@@ -310,7 +318,7 @@ impl Request {
         client.is_some_and(|client| client.supports_tasks())
     }
 
-    fn is_requester(&self, output: &GetOutput) -> bool {
+    pub fn is_requester(&self, output: &GetOutput) -> bool {
         let actor = output.execution.actor.as_ref();
         actor.is_some_and(|actor| *actor.person() == self.api.principal)
     }
@@ -413,6 +421,11 @@ impl Request {
             let _ = self.context.peer.notify_progress(progress).await;
         }
     }
+}
+
+/// The text of the intent that calls an action.
+pub fn text_of(action: &ActionSummary) -> String {
+    format!("An agent calls `{}`.", action.uses)
 }
 
 /// The idempotency key of a request with a [`CALL_ID`]. The control plane keeps the keys of each caller apart.

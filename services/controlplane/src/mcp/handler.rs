@@ -276,12 +276,7 @@ impl ServerHandler for Agents {
         let id = plans::parse_execution_id(&params.task_id)?;
         let output = request.get(id, None).await?;
         request.collect(&output).await;
-        let response = Response {
-            output: &output,
-            console_url: &request.console_url,
-            is_repeated: false,
-            has_output_schema: false,
-        };
+        let response = Response::by_id(&output, &request.console_url);
         let failure = output.execution.failure.as_ref();
         let payload = if !output.execution.status.is_terminal() {
             TaskPayload::Working

@@ -1,4 +1,4 @@
-//! The built-in tools: submit a plan, preview its verdict, and get the result of an execution.
+//! The built-in tools: submit a plan, preview its verdict, and get the result of an execution or cancel it.
 //!
 //! Their schemas convert to the strict mode of function calling, which has no open objects and sends `null`
 //! for optional fields.
@@ -6,19 +6,20 @@
 use std::{sync::Arc, time::Duration};
 
 use contracts::{
-    ids::ExecutionId,
-    operations::intent::Join,
-    plan::{Mode, Status},
+    events::intake::CallerState, ids::ExecutionId, operations::intent::Join, plan::Mode,
 };
 use rmcp::{
     ErrorData,
-    model::{CallToolResponse, CreateTaskResult, ErrorCode, Tool, ToolAnnotations},
+    model::{
+        CallToolResponse, CallToolResult, ContentBlock, CreateTaskResult, ErrorCode, Tool,
+        ToolAnnotations,
+    },
 };
 use serde_json::{Map, Value, json};
 
 use super::{
     call::{CALL_ID, Intent, Outcome, Patience, Repetition, Request, key, take_call_id},
-    catalogue,
+    catalogue, requests,
     result::{self, Response},
 };
 
@@ -26,6 +27,7 @@ const SUBMIT: &str = "submit_plan";
 const PREVIEW: &str = "preview_plan";
 const GET: &str = "get_execution";
 const WAIT: &str = "wait_for_result";
+const CANCEL: &str = "cancel_execution";
 
 /// The longest wait that a model may request. Most clients time out after a minute.
 const WAIT_S_MAX: u64 = 50;
@@ -40,7 +42,7 @@ const PLAN_FORMAT: &str = "The plan as JSON: {\"steps\": [{\"id\": \"order\", \"
 
 type Arguments = Map<String, Value>;
 
-pub fn tools() -> [Tool; 4] {
+pub fn tools() -> [Tool; 5] {
     let plan = || {
         // An object is accepted too, but strict mode cannot describe one with arbitrary fields.
         let plan = json!({ "type": "string", "description": PLAN_FORMAT });
@@ -85,6 +87,13 @@ pub fn tools() -> [Tool; 4] {
             ),
         )
         .with_annotations(reads()),
+        Tool::new(
+            CANCEL,
+            "Cancel one of your pending calls or plans. For a call with an unknown outcome, this lets an \
+             identical call run again: use it only after you have verified that nothing happened.",
+            schema(&json!({ "executionId": id }), &["executionId"]),
+        )
+        .with_annotations(ToolAnnotations::new().read_only(false).destructive(false)),
     ]
 }
 
@@ -94,7 +103,7 @@ fn schema(properties: &Value, required: &[&str]) -> Arc<Arguments> {
 }
 
 pub fn is_built_in(name: &str) -> bool {
-    [SUBMIT, PREVIEW, GET, WAIT].contains(&name)
+    [SUBMIT, PREVIEW, GET, WAIT, CANCEL].contains(&name)
 }
 
 /// Calls a built-in tool. Invalid arguments give an error result, which a model can read and correct.
@@ -107,6 +116,7 @@ pub async fn call(
         SUBMIT => submit(&request, arguments, None).await,
         PREVIEW => submit(&request, arguments, Some(Mode::Observe)).await,
         GET => get(&request, &arguments).await,
+        CANCEL => cancel(&request, &arguments).await,
         _ => wait(request, &arguments).await,
     };
     response.or_else(|error| {
@@ -124,12 +134,9 @@ pub fn respond(
     outcome: Outcome,
     has_output_schema: bool,
 ) -> Result<CallToolResponse, ErrorData> {
-    let (output, is_repeated) = match outcome {
+    let (output, replay) = match outcome {
         Outcome::Rejected(reason) => return Ok(result::error(reason).into()),
-        Outcome::Execution {
-            output,
-            is_repeated,
-        } => (output, is_repeated),
+        Outcome::Execution { output, replay } => (output, replay),
     };
     if !output.execution.status.is_terminal() && request.supports_tasks() {
         let task = CreateTaskResult::new(result::task(&output));
@@ -138,7 +145,7 @@ pub fn respond(
     let response = Response {
         output: &output,
         console_url: &request.console_url,
-        is_repeated,
+        replay,
         has_output_schema,
     };
     response.tool_result().map(Into::into)
@@ -203,12 +210,38 @@ async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), 
 async fn get(request: &Request, arguments: &Arguments) -> Result<CallToolResponse, ErrorData> {
     let output = request.get(execution_id(arguments)?, None).await?;
     request.collect(&output).await;
-    let result = if matches!(output.execution.status, Status::Failed | Status::Rejected) {
-        result::error(result::failure(&output))
-    } else {
-        result::structured(result::summary(&output))
-    };
-    Ok(result.into())
+    Ok(Response::by_id(&output, &request.console_url)
+        .status_result()
+        .into())
+}
+
+async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResponse, ErrorData> {
+    let id = execution_id(arguments)?;
+    let mut output = request.get(id, None).await?;
+    if !request.is_requester(&output) {
+        return Err(invalid(format!(
+            "execution {id} belongs to another identity"
+        )));
+    }
+    if output.execution.status.is_terminal() && result::is_unknown(&output) {
+        requests::report(&request.api, id, CallerState::Collected).await;
+        let text = "The unknown outcome is acknowledged. An identical call is now a new call.";
+        return Ok(CallToolResult::success(vec![ContentBlock::text(text)]).into());
+    }
+    if !output.execution.status.is_terminal() {
+        let reason = "the agent cancelled its call".to_owned();
+        match requests::cancel(&request.api, id, reason).await {
+            Err(failure) if !requests::has_ended(&failure) => {
+                return Err(invalid(failure.to_string()));
+            }
+            Ok(()) | Err(_) => output = request.wait_for(id, Patience::Brief, false).await?,
+        }
+    }
+    // The tool may have run in the meantime, so the caller gets the real result.
+    request.collect(&output).await;
+    Response::by_id(&output, &request.console_url)
+        .tool_result()
+        .map(Into::into)
 }
 
 async fn wait(mut request: Request, arguments: &Arguments) -> Result<CallToolResponse, ErrorData> {
@@ -222,13 +255,9 @@ async fn wait(mut request: Request, arguments: &Arguments) -> Result<CallToolRes
         output = request.wait_for(id, Patience::Brief, false).await?;
     }
     request.collect(&output).await;
-    let response = Response {
-        output: &output,
-        console_url: &request.console_url,
-        is_repeated: false,
-        has_output_schema: false,
-    };
-    response.tool_result().map(Into::into)
+    Response::by_id(&output, &request.console_url)
+        .tool_result()
+        .map(Into::into)
 }
 
 fn execution_id(arguments: &Arguments) -> Result<ExecutionId, ErrorData> {

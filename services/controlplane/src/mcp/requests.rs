@@ -166,12 +166,16 @@ pub async fn report(api: &Api, execution_id: ExecutionId, state: CallerState) {
     log_failure(reported.await.map(drop));
 }
 
+/// Returns whether a cancellation lost the race against the end of its execution.
+pub fn has_ended(failure: &Failure) -> bool {
+    matches!(failure, Failure::Refused(refusal) if refusal.code == "EXECUTION_ENDED")
+}
+
 /// Logs a failure that no response can carry.
 pub fn log_failure(result: Result<(), Failure>) {
     match result {
         Ok(()) => {}
-        // A cancellation can lose the race against the end of its execution.
-        Err(Failure::Refused(refusal)) if refusal.code == "EXECUTION_ENDED" => {}
+        Err(failure) if has_ended(&failure) => {}
         Err(failure) => eprintln!("cannot record the state of an MCP call: {failure}"),
     }
 }

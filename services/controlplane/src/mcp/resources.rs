@@ -122,17 +122,14 @@ async fn read<R: DeserializeOwned>(
     action: &ActionSummary,
     arguments: Map<String, Value>,
 ) -> Result<R, ErrorData> {
-    let (output, is_repeated) = match request.call_action(action, arguments).await? {
+    let (output, replay) = match request.call_action(action, arguments).await? {
         Outcome::Rejected(reason) => return Err(ErrorData::internal_error(reason, None)),
-        Outcome::Execution {
-            output,
-            is_repeated,
-        } => (output, is_repeated),
+        Outcome::Execution { output, replay } => (output, replay),
     };
     let response = Response {
         output: &output,
         console_url: &request.console_url,
-        is_repeated,
+        replay,
         has_output_schema: false,
     };
     serde_json::from_value(response.output()?).map_err(|error| {

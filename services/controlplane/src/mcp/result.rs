@@ -31,17 +31,48 @@ const POLL_MS: u64 = 2_000;
 /// The most characters of corrected arguments that a result quotes.
 const CORRECTION_CHARS_MAX: usize = 4000;
 
+/// Whether an earlier, identical request started the execution.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Replay {
+    No,
+    Yes,
+    /// The caller has made other changes with the same skill since then, so it may want the effect again.
+    Stale,
+}
+
 /// How to respond about one execution.
 pub struct Response<'a> {
     pub output: &'a GetOutput,
     pub console_url: &'a str,
-    /// Whether an earlier, identical request started the execution.
-    pub is_repeated: bool,
+    pub replay: Replay,
     /// Clients reject a success without structured content from a tool that has an output schema.
     pub has_output_schema: bool,
 }
 
-impl Response<'_> {
+impl<'a> Response<'a> {
+    /// The response to a request for an execution by its id.
+    pub const fn by_id(output: &'a GetOutput, console_url: &'a str) -> Self {
+        Self {
+            output,
+            console_url,
+            replay: Replay::No,
+            has_output_schema: false,
+        }
+    }
+
+    /// The state of the execution and the outputs so far.
+    pub fn status_result(&self) -> CallToolResult {
+        let is_failed = matches!(
+            self.output.execution.status,
+            Status::Failed | Status::Rejected
+        );
+        self.with_meta(if is_failed {
+            failed(self.output)
+        } else {
+            structured(summary(self.output))
+        })
+    }
+
     /// The result of a tool. The error is the attached server's own.
     pub fn tool_result(&self) -> Result<CallToolResult, ErrorData> {
         let is_ended = self.output.execution.status.is_terminal();
@@ -52,13 +83,28 @@ impl Response<'_> {
             pending.is_error = Some(self.has_output_schema);
             pending
         };
-        if is_ended && self.is_repeated && !is_unknown(self.output) {
-            result.content.push(ContentBlock::text(format!(
-                "Note from the control plane: this is the replayed result of an identical earlier call \
-                 (execution {}, finished at {}). The tool was NOT called again, so later changes are not \
-                 reflected. If you need it to run again now, repeat the call, with a new `_callId` if it has one.",
-                self.output.execution.execution_id, self.output.execution.updated_at
-            )));
+        let (id, at) = (
+            self.output.execution.execution_id,
+            self.output.execution.updated_at,
+        );
+        match self.replay {
+            Replay::Yes if is_ended && !is_unknown(self.output) => {
+                result.content.push(ContentBlock::text(format!(
+                    "Note from the control plane: this is the replayed result of an identical earlier call \
+                     (execution {id}, finished at {at}). The tool was NOT called again, so later changes are not \
+                     reflected. If you need it to run again now, repeat the call, with a new `_callId` if it has one."
+                )));
+            }
+            Replay::Stale => {
+                let note = format!(
+                    "NOT EXECUTED AGAIN: an identical earlier call succeeded at {at} (execution {id}), and you had \
+                     not collected its result, which follows. You have made other changes since. If you only \
+                     wanted that result, do nothing more. To run the tool a second time, repeat the call."
+                );
+                result.content.insert(0, ContentBlock::text(note));
+                (result.is_error, result.structured_content) = (Some(true), None);
+            }
+            Replay::No | Replay::Yes => {}
         }
         let steps = self.output.execution.steps.iter().flatten();
         for corrected in steps
@@ -67,9 +113,13 @@ impl Response<'_> {
         {
             result.content.push(ContentBlock::text(corrected));
         }
+        Ok(self.with_meta(result))
+    }
+
+    fn with_meta(&self, mut result: CallToolResult) -> CallToolResult {
         let meta = result.meta.get_or_insert_default();
         meta.0.insert(EXECUTION.to_owned(), self.meta());
-        Ok(result)
+        result
     }
 
     /// The output of a prompt or resource action. These requests can report a problem only as an error.
@@ -158,8 +208,13 @@ impl Response<'_> {
     fn meta(&self) -> Value {
         let mut meta = Map::new();
         meta.insert("id".to_owned(), json!(self.output.execution.execution_id));
-        meta.insert("status".to_owned(), json!(status(self.output)));
-        if self.is_repeated {
+        let status = if self.replay == Replay::Stale {
+            "stale"
+        } else {
+            status(self.output)
+        };
+        meta.insert("status".to_owned(), json!(status));
+        if self.replay != Replay::No {
             meta.insert("replayed".to_owned(), json!(true));
         }
         if let Some(url) = self.approval_url() {
@@ -191,7 +246,7 @@ pub fn error(message: impl Into<String>) -> CallToolResult {
 }
 
 /// A result with structured content, and the same JSON as text.
-pub fn structured(value: Value) -> CallToolResult {
+fn structured(value: Value) -> CallToolResult {
     let text = ContentBlock::text(decimal::untag(&value.to_string()));
     let mut result = CallToolResult::success(vec![text]);
     result.structured_content = Some(value);
@@ -199,15 +254,18 @@ pub fn structured(value: Value) -> CallToolResult {
 }
 
 /// An execution, for a caller who requests it by its id.
-pub fn summary(output: &GetOutput) -> Value {
+fn summary(output: &GetOutput) -> Value {
     let record = &output.execution;
     let outputs = output.values.iter().flatten();
     let outputs = outputs.filter_map(|it| Some((it.step_id.to_string(), it.output.clone()?)));
+    let steps = record.steps.iter().flatten();
+    let steps = steps.map(|step| (step.id.to_string(), json!(step.status)));
     json!({
         "executionId": record.execution_id,
         "status": record.status,
         "verdict": record.verdict,
         "riskTier": record.risk_tier,
+        "steps": steps.collect::<Map<_, _>>(),
         "outputs": outputs.collect::<Map<_, _>>(),
         "explanation": output.explanation,
         "findings": record.findings,
@@ -229,8 +287,17 @@ pub fn task(output: &GetOutput) -> Task {
     }
 }
 
+/// The result of an execution that did not complete. If some steps did, it includes their outputs.
+fn failed(output: &GetOutput) -> CallToolResult {
+    let mut result = error(failure(output));
+    if output.values.iter().flatten().any(|it| it.output.is_some()) {
+        result.content.extend(structured(summary(output)).content);
+    }
+    result
+}
+
 /// The reason why an execution did not complete, in words that a model can act on.
-pub fn failure(output: &GetOutput) -> String {
+fn failure(output: &GetOutput) -> String {
     let record = &output.execution;
     let findings: Vec<&Finding> = record.findings.iter().flatten().collect();
     let mut lines: Vec<String> = Vec::new();
@@ -238,11 +305,13 @@ pub fn failure(output: &GetOutput) -> String {
         lines.push(
             "OUTCOME UNKNOWN: the call may or may not have taken effect. Check before you try another \
              way. For 24 hours, an identical call returns this message until an operator resolves the \
-             execution. If you have verified that nothing happened, repeat the call with the extra argument \
-             `_callId` set to a new string."
+             execution. If you have verified that nothing happened, call `cancel_execution` with this id, \
+             and then repeat the call."
                 .to_owned(),
         );
-        lines.push(state(output));
+        // The sentence about the failure includes the doubt.
+        let reasons = reasons(output).filter(|it| it.kind != Standing::InDoubt);
+        lines.extend(reasons.map(|it| it.text.clone()));
     } else if findings.is_empty() {
         lines.push(state(output));
     } else {
@@ -276,7 +345,7 @@ fn ended(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
         (None, None) if output.execution.status == Status::Completed => {
             Ok(structured(summary(output)))
         }
-        (None, None) => Ok(error(failure(output))),
+        (None, None) => Ok(failed(output)),
     }
 }
 

@@ -22,15 +22,24 @@ const ACTION: &str = "control-plane/action";
 /// would then report a successful call as an error.
 const HTTP: &str = "http";
 
-pub async fn list(api: &Api, cursor: Option<String>) -> Result<ListToolsResult, ErrorData> {
-    let is_first = cursor.is_none();
-    let page = catalogue::page(api, None, cursor).await?;
-    let mut tools: Vec<Tool> = page.items.iter().filter_map(tool).collect();
-    if is_first {
-        tools.splice(0..0, plans::tools());
+/// A page ends after this many tools. Many clients read only the first page.
+const PAGE_TOOLS: usize = 2000;
+
+pub async fn list(api: &Api, mut cursor: Option<String>) -> Result<ListToolsResult, ErrorData> {
+    let mut tools = Vec::new();
+    if cursor.is_none() {
+        tools.extend(plans::tools());
+    }
+    loop {
+        let page = catalogue::page(api, None, cursor).await?;
+        tools.extend(page.items.iter().filter_map(tool));
+        cursor = page.next_cursor;
+        if cursor.is_none() || tools.len() >= PAGE_TOOLS {
+            break;
+        }
     }
     let mut result = ListToolsResult::with_all_items(tools);
-    result.next_cursor = page.next_cursor;
+    result.next_cursor = cursor;
     Ok(result)
 }
 

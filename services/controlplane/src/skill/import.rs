@@ -19,15 +19,14 @@ use contracts::{
     canonical::reading::Reader,
     ids::{ActionName, SkillKey, SkillVersion},
     manifest::{Optional, SkillManifest},
-    operations::skill::{ListInput, ListOutput, SkillStatus},
-    registry::OperationName,
+    operations::skill::SkillStatus,
 };
 use serde_json::{Map, Value, json};
 use skills::{review, signature::Validity};
 
 use self::{credentials::assignment, files::Files, report::Report};
 use super::{install, signing};
-use crate::{api::Api, failure::Failure, session::Global};
+use crate::{failure::Failure, session::Global};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -171,7 +170,11 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 
 async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Result<(), Failure> {
     let session = global.session("admin")?;
-    let disabled = disabled_versions(&session.api).await?;
+    let versions = super::all_versions(&session.api).await?.into_iter();
+    let disabled = versions.filter(|it| it.status == SkillStatus::Disabled);
+    let disabled: BTreeSet<_> = disabled
+        .map(|it| format!("{}@{}", it.skill_key, it.version))
+        .collect();
     for SkillManifest { skill, .. } in manifests {
         let id = format!("{}@{}", skill.key, skill.version);
         if disabled.contains(&id) {
@@ -188,30 +191,6 @@ async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Resul
         install(&session.api, signed, digest).await?;
     }
     Ok(())
-}
-
-/// The disabled skills, each as `key@version`.
-async fn disabled_versions(api: &Api) -> Result<BTreeSet<String>, Failure> {
-    let mut disabled = BTreeSet::new();
-    let mut input = ListInput {
-        include_disabled: Some(true),
-        limit: None,
-        offset: None,
-        cursor: None,
-        at_least: None,
-    };
-    loop {
-        let page: ListOutput = api.ask(OperationName::SkillList, &input).await?;
-        let items = page
-            .items
-            .iter()
-            .filter(|it| it.status == SkillStatus::Disabled);
-        disabled.extend(items.map(|it| format!("{}@{}", it.skill_key, it.version)));
-        input.cursor = page.next_cursor;
-        if input.cursor.is_none() {
-            return Ok(disabled);
-        }
-    }
 }
 
 async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {

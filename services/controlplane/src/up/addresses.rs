@@ -59,8 +59,7 @@ pub async fn listen(
     usual: Option<SocketAddr>,
     screen: Screen,
 ) -> anyhow::Result<TcpListener> {
-    let mut kept = read(directory);
-    let before = kept.get(part.as_str()).copied();
+    let before = read(directory).get(part.as_str()).copied();
     let before = before.filter(|before| before.ip() == ip);
     let found = match before {
         Some(before) => as_before(before).await,
@@ -91,11 +90,18 @@ pub async fn listen(
     if let Some(text) = text {
         screen.note("address", &text);
     }
+    remember(directory, part, address)?;
+    Ok(listener)
+}
+
+/// Stores the address for the next start.
+pub fn remember(directory: &Directory, part: Part, address: SocketAddr) -> anyhow::Result<()> {
+    let mut kept = read(directory);
     if kept.insert(part.as_str().to_owned(), address) != Some(address) {
         let bytes = serde_json::to_vec_pretty(&kept)?;
         write_private(&directory.addresses(), &bytes).context("cannot write the addresses")?;
     }
-    Ok(listener)
+    Ok(())
 }
 
 /// Reads the remembered addresses. An unreadable file does no harm, because other addresses are

@@ -119,7 +119,9 @@ async fn listener(
     let (ip, usual) = match asked {
         Some(named) if named.port() != 0 => {
             let bound = TcpListener::bind(named).await;
-            return bound.map_err(|error| unusable(named.to_string(), error.to_string()));
+            let bound = bound.map_err(|error| unusable(named.to_string(), error.to_string()))?;
+            addresses::remember(directory, Part::Api, named)?;
+            return Ok(bound);
         }
         Some(any) => (any.ip(), None),
         None => (USUAL_ADDRESS.ip(), Some(USUAL_ADDRESS)),

@@ -359,3 +359,145 @@ async fn a_rejected_import_leaves_the_bridge_file_unchanged() {
     assert!(lowered.err.contains("a lower effect"), "{}", lowered.err);
     assert_eq!(file(), before);
 }
+
+#[tokio::test]
+async fn a_replay_after_other_changes_is_no_success() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    for (between, status) in [("office__get", "completed"), ("office__set", "stale")] {
+        let first = pending(&agent.call("office__send", json!({})).await);
+        office.approve(&first);
+        assert_eq!(
+            office.world.type_in(&["execution", "watch", &first]).code,
+            0
+        );
+        patient.call(between, json!({})).await;
+        let again = patient.call("office__send", json!({})).await;
+        assert_eq!(
+            (id(&again), &execution(&again)["status"]),
+            (&*first, &json!(status))
+        );
+        assert_eq!(again["isError"] == true, status == "stale", "{again}");
+    }
+    assert_eq!(office.calls().len(), 4);
+    pending(&agent.call("office__send", json!({})).await);
+}
+
+#[tokio::test]
+async fn operators_do_not_repeat_what_an_agent_may_have_repeated() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let crash = || agent.call("office__set", json!({ "reply": "crash" }));
+    let first = crash().await;
+    agent
+        .call("cancel_execution", json!({ "executionId": id(&first) }))
+        .await;
+    assert_ne!(id(&crash().await), id(&first));
+
+    let words = [
+        "execution",
+        "resolve",
+        id(&first),
+        "call",
+        "--not-done",
+        "--reason",
+        "not in the log",
+    ];
+    let resolved = office.world.ask(&words);
+    assert_eq!(
+        (&resolved["status"], &resolved["runId"]),
+        (&json!("failed"), &Value::Null)
+    );
+    let input = json!({ "executionIds": [id(&first)] }).to_string();
+    let bulk = office
+        .world
+        .ask(&["--as", "admin", "ask", "execution.retry.many", &input])
+        .to_string();
+    assert!(bulk.contains("may have repeated the request"), "{bulk}");
+    assert_eq!(office.calls().len(), 2);
+
+    office.world.ask(&["execution", "retry", id(&first)]);
+    office.world.type_in(&["execution", "watch", id(&first)]);
+    assert_eq!(office.calls().len(), 3);
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_plan_that_ends_early_reports_its_completed_steps() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "forEach": [1, 2], "with": { "n": { "$item": "" } } },
+        { "id": "b", "uses": "office__send", "needs": ["a"], "with": {} },
+    ] });
+    let id = pending(
+        &agent
+            .call(
+                "submit_plan",
+                json!({ "text": "Set and send", "plan": plan }),
+            )
+            .await,
+    );
+    let cancelled = patient
+        .call("cancel_execution", json!({ "executionId": id }))
+        .await;
+    let fetched = patient
+        .call("get_execution", json!({ "executionId": id }))
+        .await;
+    for result in [cancelled, fetched] {
+        assert_eq!(execution(&result)["status"], "failed");
+        contains(
+            &result["content"][0],
+            "Completed and not undone: `a-0`, `a-1`.",
+        );
+        contains(&result["content"][1], r#"{"text":"call 2"}"#);
+    }
+    assert_eq!(office.calls().len(), 2);
+}
+
+#[tokio::test]
+async fn the_compensation_of_a_corrected_call_requires_approval() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let failure = json!({ "reply": { "content": [], "isError": true } });
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__send", "with": { "n": 100 },
+          "compensate": { "uses": "office__set", "with": { "n": -100 } } },
+        { "id": "b", "uses": "office__get", "needs": ["a"], "with": failure },
+    ] });
+    let id = pending(
+        &agent
+            .call("submit_plan", json!({ "text": "Add 100", "plan": plan }))
+            .await,
+    );
+    let correct = |step, inputs| {
+        office.world.ask(&[
+            "execution",
+            "correct",
+            &id,
+            step,
+            "--inputs",
+            inputs,
+            "--reason",
+            "only 10",
+        ]);
+    };
+    correct("a", r#"{"n": 10}"#);
+    agent.wait_until_pending_with(&id, "waits for").await;
+    office.approve(&id);
+    agent
+        .wait_until_pending_with(&id, "check that this step still reverses it")
+        .await;
+    correct("a-undo", r#"{"n": -10}"#);
+    agent.wait_until_pending_with(&id, "waits for").await;
+    office.approve(&id);
+    contains(
+        &patient.wait_for(&id).await["content"][0],
+        "It has undone `a`.",
+    );
+    assert_eq!(
+        office.calls(),
+        [json!({ "n": 10 }), failure, json!({ "n": -10 })]
+    );
+    office.replays_without_differences();
+}

@@ -5,7 +5,7 @@
 //!   answer may be lost too. The call is then repeated at once, if it may be repeated and this
 //!   process still owns the attempt.
 //!
-//! Any answer counts, whichever request it belongs to, because one key stands for one effect.
+//! Any success counts, whichever request it belongs to, because one key stands for one effect.
 
 use std::{future::pending, pin::pin, time::Duration};
 
@@ -80,7 +80,7 @@ impl Call {
             tokio::select! {
                 biased;
                 Some(answered) = asked.next() => {
-                    let after = match answered? {
+                    let after = match answered.map_err(|failure| self.failed(failure, how.before))? {
                         Answered::Done(done) => return Ok(done),
                         Answered::InProgress => ASK_AGAIN_AFTER,
                         // The answer to another call may have ended the connection.
@@ -104,6 +104,19 @@ impl Call {
                     lost.set(self.answer_lost(name));
                 }
             }
+        }
+    }
+
+    /// After a lost answer, an error proves nothing: the request whose answer was lost may have succeeded, and
+    /// a tool may reject the repetition for that very reason.
+    fn failed(&self, failure: Failure, before: Before) -> Failure {
+        if before != Before::Unanswered || self.reads_only() {
+            return failure;
+        }
+        Failure {
+            outcome: EffectOutcome::Unknown,
+            unsent: false,
+            ..failure
         }
     }
 

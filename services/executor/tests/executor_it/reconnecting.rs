@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use contracts::event::{EventName, Service};
+use contracts::{
+    event::{Event, EventName, Service},
+    events::executor::EffectOutcome,
+};
 use edge::config::names as settings;
 use journal::{
     Journal,
@@ -100,6 +103,29 @@ async fn a_worker_that_connects_anew_comes_again() {
 #[tokio::test]
 async fn an_executor_that_connects_anew_asks_again() {
     Stage::set().await.comes_again(1).await;
+}
+
+#[tokio::test]
+async fn an_error_after_a_lost_answer_leaves_the_outcome_unknown() {
+    let mut stage = Stage::set().await;
+    let steps = json!([{ "id": "one", "uses": "test.shop/refund", "with": {} }]);
+    let id = stage.world.submit(&intent(&steps)).await;
+    stage.world.until(id, EventName::StepBlocked).await;
+    stage.world.approve(id, "one").await.unwrap();
+    let _lost = stage.call().await;
+    stage.wires[0].cut();
+    let (call, _) = stage.call().await;
+    let reply = Reply {
+        headers: Vec::new(),
+        payload: json!({ "error": { "code": "EXISTS" } }).to_string().into(),
+    };
+    call.respond(reply).await.unwrap();
+    let history = stage.world.finished(id).await;
+    let is_unknown = |event: &Event| matches!(event, Event::StepFailed(it) if it.error_code == "EXISTS" && it.outcome == EffectOutcome::Unknown);
+    assert!(
+        history.iter().any(|it| is_unknown(&it.event)),
+        "{history:?}"
+    );
 }
 
 #[tokio::test]

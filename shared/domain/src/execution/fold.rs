@@ -112,9 +112,12 @@ fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
     if known.is_ended() && !follows_the_end(recorded.event.name()) {
         return Err("nothing but a retry and what was done follows the end".to_owned());
     }
-    // Whatever follows a collected result changes that result.
-    let is_report = recorded.event.name() == EventName::CallerReported;
-    if !is_report && matches!(known.caller, Caller::Collected { .. }) {
+    // A resolution alone does not change a collected result. Anything else that follows does.
+    let keeps_result = matches!(
+        recorded.event.name(),
+        EventName::CallerReported | EventName::StepResolved
+    );
+    if !keeps_result && matches!(known.caller, Caller::Collected { .. }) {
         known.caller = Caller::Waiting;
     }
     match &recorded.event {

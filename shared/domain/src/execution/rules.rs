@@ -154,6 +154,16 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later apply a hold on a skill to the parts that it was split into.
+    pub(crate) const fn hold_parts(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later require approval for the compensation of a corrected step.
+    pub(crate) const fn ask_before_undoing_corrected(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 2 and later stop a run once its execution has this many events.
     pub(crate) const fn events_max(self) -> u64 {
         if self.0 < 2 { u64::MAX } else { EVENTS_MAX }

@@ -16,6 +16,7 @@ use contracts::{
 use super::{
     context::{Context, Read, Reason},
     held::Waiting,
+    rules::Rules,
     state::{Known, Run, Stop},
     step::{Step, StepState},
     steps::{self, Next},
@@ -56,11 +57,22 @@ impl Run {
     }
 
     /// Describes the doubt about the step that `step` undoes. Without a person's word, nobody undoes
-    /// what may not have been done.
+    /// what may not have been done, or was done with other inputs than the plan's.
     pub(super) fn doubt_about_undone(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
-        let doubt = self.steps.get(id)?.in_doubt()?;
-        Some(format!("step `{id}`, which it undoes, {doubt}"))
+        let undone = self.steps.get(id)?;
+        let corrected = undone.corrected.as_ref();
+        let corrected = corrected
+            .filter(|it| Rules::of(it.rules).is_none_or(Rules::ask_before_undoing_corrected));
+        let corrected = corrected.map(|it| {
+            format!(
+                "ran with inputs that `{}` corrected: check that this step still reverses it",
+                it.by.person()
+            )
+        });
+        let doubts: Vec<_> = undone.in_doubt().into_iter().chain(corrected).collect();
+        (!doubts.is_empty())
+            .then(|| format!("step `{id}`, which it undoes, {}", doubts.join(", and ")))
     }
 }
 

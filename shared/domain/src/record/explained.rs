@@ -154,7 +154,11 @@ fn end(record: &ExecutionRecord) -> Explained {
             record,
             ended(
                 Standing::Failed,
-                format!("It ended with `{code}` at {at}{why}.{}", taken_back(record)),
+                format!(
+                    "It ended with `{code}` at {at}{why}.{}{}",
+                    taken_back(record),
+                    left_done(record)
+                ),
             ),
         ),
         Status::Received
@@ -184,6 +188,17 @@ fn taken_back(record: &ExecutionRecord) -> String {
     format!(" It has undone {}.", undone.join(", "))
 }
 
+/// The steps of a failed execution that are completed and were not undone.
+fn left_done(record: &ExecutionRecord) -> String {
+    let steps = record.steps.iter().flatten();
+    let done = steps.filter(|step| step.status == StepStatus::Completed && step.undoes.is_none());
+    let done: Vec<String> = done.map(|step| format!("`{}`", step.id)).collect();
+    if done.is_empty() {
+        return String::new();
+    }
+    format!(" Completed and not undone: {}.", done.join(", "))
+}
+
 /// The steps that a completed execution went without. One reason is enough, of a condition if there
 /// is one: the others are with their steps.
 fn without(record: &ExecutionRecord) -> String {
@@ -208,6 +223,15 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ..failed
     };
     match record.may_retry {
+        Some(true) if record.collected_at.is_some() => then(
+            failed,
+            "Its caller has received the failure and may have repeated the request. Check that before you \
+             resolve or retry it.",
+            [
+                OperationName::ExecutionResolve,
+                OperationName::ExecutionRetry,
+            ],
+        ),
         Some(true) if record.may_have_been_done.is_some() => then(
             failed,
             "Look where the effect would show, and say what became of the step. Then it goes on, and \
@@ -221,6 +245,11 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
             failed,
             "Retry it: what was completed is not done again.",
             [OperationName::ExecutionRetry],
+        ),
+        Some(false) | None if !left_done(record).is_empty() => then(
+            failed,
+            "It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing.",
+            [OperationName::IntentSubmit],
         ),
         Some(false) | None => then(
             failed,

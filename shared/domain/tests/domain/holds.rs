@@ -2,6 +2,7 @@
 
 use contracts::{
     event::{Event, Service},
+    events::intake::HoldPlaced,
     hold::HoldScope,
     operations::execution::WaitingFor,
     plan::Status,
@@ -52,6 +53,31 @@ fn a_hold_on_something_else_changes_nothing() {
             .catalogue(|shop| shop.hold(scope))
             .driven()
             .then(["run 1 started", "a started #1"]);
+    }
+}
+
+#[test]
+fn a_hold_on_a_skill_covers_the_parts_that_it_was_split_into() {
+    let scope = "skill:shop".parse().unwrap();
+    let events = hold::place(&Holds::default(), &scope, &who("ann"), None, at(0));
+    let [Event::HoldPlaced(event)] = events.as_slice() else {
+        panic!("{events:?}");
+    };
+    for (rules, skill, is_held) in [
+        (3, "shop-part2", true),
+        (3, "shop-partner", false),
+        (2, "shop-part2", false),
+    ] {
+        let mut placed = hold::Placed::default();
+        placed.place(
+            &workspace(),
+            &HoldPlaced {
+                rules,
+                ..HoldPlaced::clone(event)
+            },
+        );
+        let found = placed.on(&who("sam"), &skill.parse().unwrap(), None);
+        assert_eq!(found.is_some(), is_held, "{skill} under rules {rules}");
     }
 }
 

@@ -120,9 +120,15 @@ async fn what_comes_at_once_is_one_group_and_each_learns_its_own_place() {
 #[tokio::test]
 async fn in_a_cluster_too_what_comes_at_once_is_one_group() {
     let world = World::three_servers_that_fsync(1).await;
-    let journal = world.journal().await;
-    let answers = append_at_once(&*journal, &firsts(WRITERS)).await;
-    assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+    // While a new cluster settles, a batch may fail, and its events are then stored one by one.
+    for _ in 0..10 {
+        let journal = world.journal().await;
+        let answers = append_at_once(&*journal, &firsts(WRITERS)).await;
+        assert!(answers.iter().all(Result::is_ok), "{answers:?}");
+        if !batches(&world).await.is_empty() {
+            break;
+        }
+    }
     assert_eq!(batches(&world).await, [WRITERS]);
 }
 

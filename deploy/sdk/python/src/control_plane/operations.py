@@ -639,6 +639,8 @@ class StepSummary(TypedDict):
     approval: NotRequired[OpenApproval]
     # Attempts made, takeovers included.
     attempts: int
+    # Set while the step waits for a tool that is unreachable or limits the rate of calls.
+    awaitsTool: NotRequired[bool]
     # The time since which the step waits for votes, or last did. This member and the next ones describe the run under
     # way, or an earlier run that completed the step.
     blockedAt: NotRequired[str]

@@ -26,7 +26,15 @@ pub fn schemes(root: Node<'_>, operations: &[&Operation<'_>], url: &str) -> Vec<
         let scheme = scheme.unwrap_or_else(Scheme::Unsupported);
         schemes.push((count, (name.to_owned(), scheme)));
     }
-    schemes.sort_by_key(|(count, (_, it))| (std::cmp::Reverse(*count), *it != Scheme::Bearer));
+    schemes.sort_by_key(|(count, (_, it))| {
+        // Servers log their URLs, so a secret in the query is the last choice.
+        let is_in_query = matches!(it, Scheme::Query(_));
+        (
+            std::cmp::Reverse(*count),
+            is_in_query,
+            *it != Scheme::Bearer,
+        )
+    });
     schemes.into_iter().map(|(_, scheme)| scheme).collect()
 }
 

@@ -1,4 +1,5 @@
-//! Long numbers over HTTP. `rmcp` serialises requests itself, so one with such a number is sent here instead.
+//! Long numbers over HTTP. `rmcp` would round them in requests and in JSON responses, so tool calls are sent here
+//! instead.
 
 use contracts::canonical::decimal;
 use futures::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
@@ -7,8 +8,8 @@ use reqwest::{
     header::{ACCEPT, CONTENT_TYPE},
 };
 use rmcp::{
-    model::ClientJsonRpcMessage,
-    transport::streamable_http_client::{SseError, StreamableHttpPostResponse},
+    model::{ClientJsonRpcMessage, ClientRequest, JsonRpcMessage},
+    transport::streamable_http_client::{HttpStatusError, SseError, StreamableHttpPostResponse},
 };
 use sse_stream::{Sse, SseStream};
 
@@ -19,11 +20,11 @@ const SESSION_ID: &str = "mcp-session-id";
 
 type Events = BoxStream<'static, Result<Sse, SseError>>;
 
-/// The body of a message that contains a long number, or `None` for any other message.
+/// The body of a tool call or of another message with a long number, or `None` for any other message.
 pub fn body(message: &ClientJsonRpcMessage) -> Option<String> {
     let json = serde_json::to_string(message).ok()?;
-    json.contains(decimal::TAG)
-        .then(|| decimal::untag(&json).into_owned())
+    let is_call = matches!(message, JsonRpcMessage::Request(it) if matches!(it.request, ClientRequest::CallToolRequest(_)));
+    (is_call || json.contains(decimal::TAG)).then(|| decimal::untag(&json).into_owned())
 }
 
 /// Posts a request. A JSON response is tagged, and a stream is left to [`tagged`].
@@ -45,10 +46,17 @@ pub async fn post(
     if status == StatusCode::NOT_FOUND && session.is_some() {
         return Err(Error::SessionExpired);
     }
-    if !status.is_success() {
-        return Err(Error::UnexpectedServerResponse(
-            format!("HTTP {status}").into(),
-        ));
+    if [
+        StatusCode::UNAUTHORIZED,
+        StatusCode::FORBIDDEN,
+        StatusCode::TOO_MANY_REQUESTS,
+    ]
+    .contains(&status)
+    {
+        return Err(failure(status));
+    }
+    if [StatusCode::ACCEPTED, StatusCode::NO_CONTENT].contains(&status) {
+        return Ok(StreamableHttpPostResponse::Accepted);
     }
     let kind = response.headers().get(CONTENT_TYPE);
     let is_stream = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"));
@@ -62,13 +70,24 @@ pub async fn post(
         }
         Ok(chunk)
     });
-    if is_stream {
+    if is_stream && status.is_success() {
         let events = SseStream::from_bytes_stream(chunks).boxed();
         return Ok(StreamableHttpPostResponse::Sse(events, None));
     }
     let json = chunks.map_ok(Vec::from).try_concat().await?;
-    let message = serde_json::from_slice(&numbers::tag(json))?;
-    Ok(StreamableHttpPostResponse::Json(message, None))
+    let message = serde_json::from_slice(&numbers::tag(json));
+    if !status.is_success() && !matches!(message, Ok(JsonRpcMessage::Error(_))) {
+        return Err(failure(status));
+    }
+    Ok(StreamableHttpPostResponse::Json(message?, None))
+}
+
+/// The error that `rmcp` reports for a status.
+fn failure(status: StatusCode) -> Error {
+    if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() {
+        return HttpStatusError::new(status.as_u16(), None).into();
+    }
+    Error::UnexpectedServerResponse(format!("HTTP {status}").into())
 }
 
 /// Tags the messages in a stream of events.

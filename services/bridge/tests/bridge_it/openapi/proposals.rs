@@ -63,7 +63,7 @@ fn payments_and_their_amounts_are_recognised() {
         let described = described(&posting(path, &properties));
         let run = action(&described, "run");
         assert_eq!((run.effect, json!(run.amount)), (effect, amount), "{path}");
-        assert_eq!(run.labels.contains("external"), effect == Effect::Money);
+        assert_eq!(run.labels.contains("open-world"), effect == Effect::Money);
     }
 }
 
@@ -176,6 +176,30 @@ fn importing_again_keeps_edits_and_reports_changes() {
         );
         assert_eq!(import(here, &document)["changes"], json!([]));
     }
+}
+
+#[test]
+fn an_edited_amount_follows_a_changed_unit() {
+    let directory = tempfile::tempdir().unwrap();
+    let (here, manifest) = (directory.path(), directory.path().join("shop.skill.json"));
+    let refund = |kind| {
+        let currency = json!({ "type": "string", "default": "eur" });
+        posting(
+            "/refunds",
+            &json!({ "amount": { "type": kind }, "currency": currency }),
+        )
+    };
+    import(here, &refund("integer"));
+    edit(&manifest, |manifest| {
+        let currency = &mut manifest["metadata"]["actions"]["run"]["amount"]["defaultCurrency"];
+        assert_eq!(currency, "EUR");
+        *currency = json!("CHF");
+    });
+    import(here, &refund("number"));
+    assert_eq!(
+        read(&manifest)["metadata"]["actions"]["run"]["amount"],
+        json!({ "decimal": "/body/amount", "currency": "/body/currency", "defaultCurrency": "CHF" })
+    );
 }
 
 #[test]

@@ -267,3 +267,51 @@ async fn long_decimals_keep_every_digit() {
     assert_eq!(sent.target, "POST /things?rate=0.12345678901234567891");
     assert_eq!(sent.body, "[0.12345678901234567891]");
 }
+
+#[tokio::test]
+async fn a_path_parameter_cannot_select_another_operation() {
+    let id =
+        json!({ "name": "id", "in": "path", "required": true, "schema": { "type": "string" } });
+    let mut document = document("post", "/orders/{id}", json!({ "parameters": [id] }));
+    for path in [
+        "/orders/{id}/purge",
+        "/orders/import",
+        "/orders/{id}:cancel",
+        "/orders/{id}/files/{path}",
+        "/{any}",
+    ] {
+        document["paths"][path] = json!({ "post": {} });
+    }
+    document["paths"]["/orders/{id}/history"] = json!({ "get": {} });
+    let options = Options {
+        only: vec!["run".to_owned()],
+        ..Options::default()
+    };
+    let api = Attached::with(&document, options, |_| ().into_response()).await;
+    for id in [
+        "8/purge",
+        "8/purge/",
+        "a/b/purge",
+        "import",
+        "8:cancel",
+        "8/files/a/b",
+        "8/../../admin",
+    ] {
+        let Reply::Error(failure) = api.call("run", json!({ "id": id })).await.reply else {
+            panic!("`{id}` was sent");
+        };
+        assert_eq!(failure.code, "INVALID_INPUT", "{id}");
+    }
+    assert!(api.recorded.lock().unwrap().is_empty());
+    for (id, path) in [
+        ("a/b.txt", "a%2Fb.txt"),
+        ("8/history", "8%2Fhistory"),
+        ("purge", "purge"),
+        ("imports", "imports"),
+    ] {
+        assert_eq!(
+            api.sent(json!({ "id": id })).await.target,
+            format!("POST /orders/{path}")
+        );
+    }
+}

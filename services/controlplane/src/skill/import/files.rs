@@ -8,9 +8,10 @@ use std::{
 use anyhow::Context as _;
 use bridge::{
     file::BridgeFile,
-    proposal::{Previous, Revision, part_key},
+    proposal::{Previous, Revision},
 };
 use contracts::{ids::SkillKey, manifest::SkillManifest};
+use domain::skill::{part_key, part_number};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
@@ -42,12 +43,10 @@ impl Files<'_> {
             proposed: read(&self.proposed(), &json!({}))?,
             ..Previous::default()
         };
-        let prefix = format!("{}-part", self.key);
         let entries = fs::read_dir(self.directory.join(".")).into_iter().flatten();
         let numbers = entries.flatten().filter_map(|entry| {
             let name = entry.file_name().into_string().ok()?;
-            let number = name.strip_prefix(&prefix)?.strip_suffix(".skill.json")?;
-            number.parse().ok()
+            part_number(self.key, name.strip_suffix(".skill.json")?)
         });
         for number in numbers.chain([1]) {
             let file = self.manifest(&part_key(self.key, number));

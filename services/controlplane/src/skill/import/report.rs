@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bridge::{
     file::Tools,
-    proposal::{Change, Found, Note, Revision},
+    proposal::{Change, Found, Note, Revision, may_handle_secrets},
 };
 use contracts::{
     ids::ActionName,
@@ -49,7 +49,7 @@ impl Report<'_> {
             actions.extend(own.into_iter().map(|(name, action)| (key, name, action)));
         }
         for (_, name, action) in &actions {
-            let notes = cautions(action).map(|message| Note::about(name, message));
+            let notes = cautions(name, action).map(|message| Note::about(name, message));
             self.notes.extend(notes);
         }
         let first = manifests.first().map(|manifest| &manifest.skill);
@@ -114,13 +114,18 @@ impl Report<'_> {
             Tools::Http(_) => "http",
         };
         let bridge = quoted(&self.files.bridge().to_string_lossy());
-        lines.push(format!("Serve it:\n  {command} bridge {kind} {bridge}"));
+        let heading = if self.revision.changes.is_empty() {
+            "Serve it"
+        } else {
+            "Restart the bridge to serve this version"
+        };
+        lines.push(format!("{heading}:\n  {command} bridge {kind} {bridge}"));
         lines
     }
 }
 
 /// The guesses about an action that a reviewer should confirm.
-fn cautions(action: &ActionDefinition) -> impl Iterator<Item = String> {
+fn cautions(name: &ActionName, action: &ActionDefinition) -> impl Iterator<Item = String> {
     let moves_money = action.effect == Effect::Money || action.labels.contains("money");
     let amount = action.amount.as_ref();
     let minor = amount.and_then(|it| it.minor.as_ref());
@@ -132,8 +137,16 @@ fn cautions(action: &ActionDefinition) -> impl Iterator<Item = String> {
     };
     let open =
         format!("labelled `{OPEN_WORLD}`, because a read can carry data to an outside party");
-    let open = action.labels.contains(OPEN_WORLD).then_some(open);
-    moves_money.then_some(money).into_iter().chain(open)
+    let is_open_read = action.effect == Effect::Read && action.labels.contains(OPEN_WORLD);
+    let open = is_open_read.then_some(open);
+    let secret = "may take or return a secret, which the log would store: delete the action if agents do not \
+                  need it, or add the label `secret`";
+    let secret = may_handle_secrets(name.as_str()).then(|| secret.to_owned());
+    moves_money
+        .then_some(money)
+        .into_iter()
+        .chain(open)
+        .chain(secret)
 }
 
 fn table(screen: Screen, actions: &[Listed<'_>], is_split: bool) -> String {

@@ -148,6 +148,16 @@ pub fn retry(
     retry_from(known, &asked, None, now)
 }
 
+/// Retries the last run as one of many, without any confirmation. A caller that has collected the failure may
+/// have repeated the request, so such an execution is rejected.
+pub fn retry_in_bulk(known: &Known, by: &Actor, reason: Option<&str>, now: Timestamp) -> Decision {
+    let events = retry(known, last_run(known)?, &[], by, reason, now)?;
+    if !events.is_empty() && known.collected_at().is_some() {
+        return Err(Rejection::Collected);
+    }
+    Ok(events)
+}
+
 /// A request for a retry.
 #[derive(Debug, Clone, Copy)]
 pub struct Retry<'a> {

@@ -78,6 +78,11 @@ pub enum Rejection {
     #[error("what run `{0}` had done was undone, so it does not go on: submit the intent again")]
     Undone(RunId),
     #[error(
+        "its caller has received the failure and may have repeated the request: check that, then retry this \
+         execution individually"
+    )]
+    Collected,
+    #[error(
         "{}: look where its effect would show; to have it done again all the same, name it in \
          `confirm`, and people will be asked anew where they had to approve it",
         may_have_been_done(.0)
@@ -160,7 +165,7 @@ impl Rejection {
             Self::NotRunning(_) => "NOT_RUNNING",
             Self::NotPaused(_) => "NOT_PAUSED",
             Self::NotFailed(_) => "NOT_FAILED",
-            Self::RetryNotPermitted(_) | Self::Undone(_) => "RETRY_NOT_PERMITTED",
+            Self::RetryNotPermitted(_) | Self::Undone(_) | Self::Collected => "RETRY_NOT_PERMITTED",
             Self::MayHaveBeenDone(_) | Self::WasDone(_) => "MAY_HAVE_BEEN_DONE",
             Self::NothingToResolve(_) => "NOTHING_TO_RESOLVE",
             Self::AlreadyResolved { .. } => "ALREADY_RESOLVED",

@@ -87,12 +87,31 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
 }
 
 /// Continues the execution after a step was resolved, as a retry does. Appends nothing while another
-/// step may have been done that must not be repeated unasked.
+/// step may have been done that must not be repeated unasked, or if the caller may have repeated the request.
 pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp) -> Decision {
+    if is_left_to_caller(known, run) {
+        return Ok(Vec::new());
+    }
     match retry(known, run, &[], by, Some(reason), now) {
         Err(Rejection::MayHaveBeenDone(_)) => Ok(Vec::new()),
         decided => decided,
     }
+}
+
+/// Returns whether resuming would start effects although the caller has collected the failure, and nobody has
+/// requested them.
+fn is_left_to_caller(known: &Known, run: RunId) -> bool {
+    let steps = || known.steps().into_iter().flatten().map(|(_, step)| step);
+    let is_done = |step: &Step| {
+        step.given().is_some()
+            || step.undoes.is_some()
+            || step
+                .resolved_after(run)
+                .is_some_and(|it| it.resolution == Resolution::Done)
+    };
+    known.collected_at().is_some()
+        && !steps().all(is_done)
+        && !steps().any(|step| step.is_to_repeat(run))
 }
 
 fn resolved(known: &Known, run: &Run, answer: &Answer, now: Timestamp) -> Event {

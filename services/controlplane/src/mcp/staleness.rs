@@ -1,0 +1,68 @@
+//! Detects a replayed success that would mislead its caller.
+//!
+//! After `checkout b` (never collected) and `checkout main`, another `checkout b` joins the first one. Running it
+//! could repeat a payment, and reporting success would put the next commit on the wrong branch.
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    ids::SkillKey,
+    manifest::Effect,
+    operations::execution::{ExecutionRecord, ListOutput},
+    plan::{Mode, Status},
+    registry::OperationName,
+};
+use serde_json::json;
+
+use super::{call, catalogue};
+use crate::api::Api;
+
+/// The most later executions that are inspected for each skill.
+const LATER_MAX: u32 = 200;
+
+/// Returns whether the caller has changed something with one of the execution's skills since it completed.
+pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
+    let skills: BTreeSet<_> = record
+        .steps
+        .iter()
+        .flatten()
+        .map(|step| &step.uses.key)
+        .collect();
+    for skill in skills
+        .into_iter()
+        .filter(|_| record.status == Status::Completed)
+    {
+        // Without the right to list executions, the result is an ordinary replay.
+        if has_later_write(api, record, skill).await == Some(true) {
+            return true;
+        }
+    }
+    false
+}
+
+async fn has_later_write(api: &Api, record: &ExecutionRecord, skill: &SkillKey) -> Option<bool> {
+    let input = json!({
+        "actorId": api.principal, "skillKey": skill, "status": Status::Completed,
+        "createdFrom": record.updated_at, "limit": LATER_MAX,
+    });
+    let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;
+    let later = listed
+        .items
+        .iter()
+        .filter(|it| it.execution_id != record.execution_id && it.mode != Some(Mode::Observe));
+    let mut texts: BTreeSet<_> = later.map(|it| it.text.clone()).collect();
+    let mut cursor = None;
+    while !texts.is_empty() {
+        let page = catalogue::page(api, Some(skill.clone()), cursor)
+            .await
+            .ok()?;
+        for read in page.items.iter().filter(|it| it.effect == Effect::Read) {
+            texts.remove(&Some(call::text_of(read)));
+        }
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    Some(!texts.is_empty())
+}
