@@ -124,14 +124,21 @@ impl Operation {
         Ok(received)
     }
 
-    async fn credentials(&self, deadline: Instant) -> Result<Credentials, Failure> {
-        match timeout_at(deadline, self.connection.credentials()).await {
+    async fn credentials(&self, deadline: Instant) -> Result<Credentials, Unanswered> {
+        let credentials = match timeout_at(deadline, self.connection.credentials()).await {
             Ok(credentials) => credentials.map_err(|error| error.failure()),
             Err(_) => Err(Failure::transient(
                 "CREDENTIALS_UNAVAILABLE",
                 "the token endpoint did not respond in time",
             )),
-        }
+        };
+        credentials.map_err(|failure| {
+            if failure.retryable {
+                Unanswered::Unreachable(failure)
+            } else {
+                Unanswered::Failed(failure)
+            }
+        })
     }
 
     async fn send(
@@ -157,7 +164,7 @@ impl Operation {
         let is_followed = self.action.response.is_some()
             && self.action.is_safe()
             && received.status.is_redirection()
-            && !outcome::is_result(received.status, &self.action);
+            && !outcome::is_result(received, &self.action);
         let target = from.join(received.header(&LOCATION)?).ok()?;
         (is_followed && target.origin() == from.origin()).then_some(target)
     }

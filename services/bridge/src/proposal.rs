@@ -8,6 +8,7 @@
 mod access;
 mod classification;
 mod merging;
+mod renaming;
 mod revision;
 mod splitting;
 
@@ -28,6 +29,7 @@ pub use self::{
     access::{Access, Configured, OAuthClient, Scheme},
     classification::{classify, may_handle_secrets},
     merging::Change,
+    renaming::keep_names,
     revision::{Previous, Revision, RevisionError, Snapshot, revise},
     splitting::Size,
 };

@@ -137,7 +137,7 @@ async fn answer(by_version: Arc<Served>, request: Request, progress: Progress) -
         .and_then(|id| by_version.get(id))
     else {
         let message = format!(
-            "this bridge does not serve `{}@{}`: add that version to its file and restart it",
+            "this bridge does not serve `{}@{}`: restart it with a bridge file that has this version",
             call.skill, call.version
         );
         let wait = Unavailable {

@@ -4,6 +4,7 @@
 //! * [`handler`]: the requests of the protocol
 //! * [`catalogue`]: installed actions and their names; [`tools`] and [`schema`]: how they are listed
 //! * [`call`]: a call, from the intent to its outcome; [`result`]: the response to it
+//! * [`staleness`]: replayed results that later changes have overtaken
 //! * [`plans`]: the built-in tools
 //! * [`resources`]: resources and prompts of attached servers
 //! * [`requests`]: cancelled requests and closed sessions

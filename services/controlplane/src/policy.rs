@@ -28,6 +28,7 @@ use crate::{
 };
 
 mod files;
+mod references;
 mod simulate;
 
 #[derive(Debug, clap::Subcommand)]
@@ -89,7 +90,8 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let session = global.session("admin")?;
             let bundle = named(&session.api, &bundle).await?;
             let screen = session.screen;
-            for warning in warnings(&bundle, global) {
+            let unknown = references::warnings(&session.api, &bundle).await;
+            for warning in warnings(&bundle, global).into_iter().chain(unknown) {
                 screen.line(&screen.waiting(&warning));
             }
             let output = activate(&session.api, bundle).await?;

@@ -194,14 +194,14 @@ fn failure(known: &Known) -> Option<Failure> {
     match &known.stage {
         Stage::Failed { stop, .. } => Some(Failure {
             code: stop.code.as_str().to_owned(),
-            message: Some(match in_doubt(known).next() {
-                // The message alone must make clear that the step may have been done.
-                Some((id, doubt)) => format!("step `{id}` {doubt}; {}", stop.message),
-                None => match undone::in_vain(known) {
-                    Some(undone) => format!("{undone}; {}", stop.message),
-                    None => stop.message.clone(),
-                },
-            }),
+            message: {
+                // The message alone must report an unknown outcome and a missing compensation.
+                let doubt = in_doubt(known)
+                    .next()
+                    .map(|(id, doubt)| format!("step `{id}` {doubt}"));
+                let parts = [doubt, undone::in_vain(known), Some(stop.message.clone())];
+                Some(parts.into_iter().flatten().collect::<Vec<_>>().join("; "))
+            },
             step_id: stop.step.clone(),
         }),
         Stage::Rejected {
@@ -419,8 +419,7 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
             if let Some(failure) = &step.failure {
                 summary.error_code = Some(failure.error_code.clone());
                 summary.error_message.clone_from(&failure.error_message);
-                let awaits_tool = failure.unsent && failure.unavailable.is_some();
-                summary.awaits_tool = awaits_tool.then_some(true);
+                summary.awaits_tool = failure.unavailable.and(failure.unsent.then_some(true));
             }
         }
         StepState::Completed { deviations, .. } => {

@@ -97,6 +97,18 @@ impl Engine {
         })
     }
 
+    /// The skills and actions that policies name, such as `shop` and `shop/refund`, each with the policy's id.
+    pub fn named_resources(&self) -> impl Iterator<Item = (&str, String)> {
+        self.policies.iter().flat_map(|(id, policy)| {
+            let parsed = cedar_policy::Policy::parse(None, &policy.text).ok();
+            let entities = parsed.map(|it| it.entity_literals()).unwrap_or_default();
+            let resources = entities
+                .into_iter()
+                .filter(|it| ["Skill", "SkillAction"].contains(&it.type_name().basename()));
+            resources.map(|it| (id.as_str(), it.id().unescaped().to_owned()))
+        })
+    }
+
     /// The ids of the policies that are evaluated for a step with this action, sorted.
     pub fn considered(&self, skill: &SkillKey, action: &ActionName) -> BTreeSet<&str> {
         [&self.autonomous, &self.assisted]

@@ -13,8 +13,8 @@ use super::{Remote, is_false};
 pub struct HttpApi {
     pub server: Remote,
     pub actions: BTreeMap<ActionName, HttpAction>,
-    /// Every operation of the API, such as `POST /orders/{id}/purge`. A call whose path parameters would select
-    /// another one is rejected.
+    /// Every operation of the API, such as `POST /orders/{id:integer}/export.{format=csv,pdf}`. A call whose
+    /// path parameters would select another one is rejected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<String>,
 }

@@ -86,7 +86,7 @@ pub fn read(path: &Path, options: &Options) -> Result<Described, ImportError> {
     check_version(root)?;
     let (operations, mut left_out) = operation::list(root);
     let names = operation::names(&operations);
-    let routes = operations.iter().map(Operation::route).collect();
+    let routes = operations.iter().map(Operation::typed_route).collect();
     let selected = select(&operations, names, &left_out, &options.only)?;
     let operations: Vec<_> = selected.iter().map(|(operation, _)| *operation).collect();
     let url = base_url(root, &operations, options)?;

@@ -9,7 +9,9 @@ use super::response::Received;
 use crate::{
     OUTPUT_BYTES_MAX,
     file::HttpAction,
-    in_doubt_permanently, milliseconds,
+    in_doubt_permanently,
+    mcp::native,
+    milliseconds,
     remote::{self, Secrets},
 };
 
@@ -18,7 +20,7 @@ const QUOTED_CHARS_MAX: usize = 600;
 
 /// The reason why a request got no response.
 pub enum Unanswered {
-    /// There was no connection, so the request can be sent later.
+    /// There was no connection or no credential, so the request can be sent later.
     Unreachable(Failure),
     Failed(Failure),
 }
@@ -48,7 +50,7 @@ pub fn of_response(received: &Received, action: &HttpAction, secrets: &Secrets) 
         return Reply::Accepted(json!({})).into();
     }
     let output = received.output(action, secrets);
-    if is_result(status, action) {
+    if is_result(received, action) {
         let Some(output) = output else {
             let message = format!("the response is larger than {OUTPUT_BYTES_MAX} bytes");
             return Reply::Error(in_doubt_permanently("OUTPUT_TOO_LARGE", message)).into();
@@ -58,40 +60,91 @@ pub fn of_response(received: &Received, action: &HttpAction, secrets: &Secrets) 
     let message = summary(status, output.as_ref());
     let failure = match status {
         StatusCode::TOO_MANY_REQUESTS => {
-            let failure = Failure::transient("API_BUSY", message);
-            if let Some(pause) = outbound::retry_after(&received.headers) {
-                let wait = Unavailable {
-                    retry_after_ms: Some(milliseconds(pause)),
-                    wait_ms: None,
-                };
-                return Response::unavailable(failure, wait);
-            }
-            failure
+            let Some(pause) = outbound::retry_after(&received.headers) else {
+                return rejection(Failure::transient("API_BUSY", message), output.as_ref());
+            };
+            let message = format!("retry after {} s: {message}", pause.as_secs());
+            let wait = Unavailable {
+                retry_after_ms: Some(milliseconds(pause)),
+                wait_ms: None,
+            };
+            return Response::unavailable(Failure::transient("API_BUSY", message), wait);
         }
         _ if status.is_server_error() => Failure::in_doubt("API_FAILED", message),
         _ if status.is_redirection() => {
             let target = secrets.mask(received.header(&LOCATION).unwrap_or_default());
             // The query of a download link may be a credential of its own.
             let target = target.split('?').next().unwrap_or_default();
+            let remedy = if is_sign_in(target) {
+                "it appears to be a sign-in page, so check the credentials"
+            } else {
+                "correct the URL in the bridge file, or add the status to `response.redirects`"
+            };
             let message = format!(
-                "the API responded with {status} to `{target}`, which the bridge does not follow: \
-                 correct the URL in the bridge file, or add the status to `response.redirects`"
+                "the API responded with {status} to `{target}`, which the bridge does not follow: {remedy}"
             );
             in_doubt_permanently("API_REDIRECTS", message)
         }
-        _ => Failure::permanent("API_REFUSED", message),
+        _ => return rejection(Failure::permanent("API_REFUSED", message), output.as_ref()),
     };
     Reply::Error(failure).into()
 }
 
-/// Whether a status completes the step. 303 after a write points to the result of that write.
-pub fn is_result(status: StatusCode, action: &HttpAction) -> bool {
+/// Whether a status completes the step. 303 after a write points to the result of that write, unless an
+/// authentication proxy sent it.
+pub fn is_result(received: &Received, action: &HttpAction) -> bool {
+    let status = received.status;
+    if status.is_redirection()
+        && !action.is_safe()
+        && received.header(&LOCATION).is_some_and(is_sign_in)
+    {
+        return false;
+    }
     status.is_success()
         || action.response.as_ref().is_some_and(|response| {
             response.redirects.contains(&status.as_u16())
                 || status == StatusCode::NOT_MODIFIED
                 || (status == StatusCode::SEE_OTHER && !action.is_safe())
         })
+}
+
+/// Returns whether a redirect appears to lead to a sign-in page.
+fn is_sign_in(location: &str) -> bool {
+    const WORDS: [&str; 9] = [
+        "login",
+        "logon",
+        "signin",
+        "sso",
+        "saml",
+        "auth",
+        "oauth",
+        "oauth2",
+        "authorize",
+    ];
+    let target = location
+        .split('?')
+        .next()
+        .unwrap_or_default()
+        .to_ascii_lowercase()
+        .replace("_in", "in")
+        .replace("-in", "in");
+    target
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .any(|word| WORDS.contains(&word))
+}
+
+/// A rejection with the whole response, which the message only quotes.
+fn rejection(failure: Failure, output: Option<&Value>) -> Response {
+    let response = Response::from(Reply::Error(failure));
+    let Some(output) = output else {
+        return response;
+    };
+    let text = format!(
+        "The API rejected the request: {}",
+        decimal::untag(&output.to_string())
+    );
+    let result = json!({ "content": [{ "type": "text", "text": text }], "isError": true });
+    response.with_native(native::encode(result, None))
 }
 
 fn summary(status: StatusCode, output: Option<&Value>) -> String {
@@ -101,6 +154,7 @@ fn summary(status: StatusCode, output: Option<&Value>) -> String {
         Some(Value::String(text)) => format!(": {text}"),
         Some(body) => format!(": {}", decimal::untag(&body.to_string())),
     };
-    let body: String = body.chars().take(QUOTED_CHARS_MAX).collect();
-    format!("the API responded with {status}{body}")
+    let quoted: String = body.chars().take(QUOTED_CHARS_MAX).collect();
+    let cut = if quoted.len() < body.len() { "…" } else { "" };
+    format!("the API responded with {status}{quoted}{cut}")
 }

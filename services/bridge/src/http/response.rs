@@ -1,15 +1,20 @@
 //! Reads an HTTP response and converts it to a step's output, with credentials masked.
 
+use std::io::Read;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::canonical::reading::{Reader, text};
+use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use reqwest::{
     Client, Request, StatusCode,
-    header::{CONTENT_TYPE, HeaderMap, HeaderName},
+    header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName},
 };
 use serde_json::{Map, Value, json};
 
 use super::media::{self, Media};
-use crate::{OUTPUT_BYTES_MAX, file::HttpAction, remote::Secrets};
+use crate::{
+    OUTPUT_BYTES_MAX, file::HttpAction, mcp::numbers::without_lone_surrogates, remote::Secrets,
+};
 
 /// Headers that are omitted from outputs. They contain credentials or concern only the connection.
 const OMITTED: [&str; 7] = [
@@ -39,11 +44,40 @@ pub async fn fetch(client: &Client, request: Request) -> Result<Received, reqwes
             break;
         }
     }
+    let mut headers = std::mem::take(response.headers_mut());
+    if let Some(plain) = decompressed(&headers, &bytes).filter(|_| bytes.len() <= OUTPUT_BYTES_MAX)
+    {
+        bytes = plain;
+        headers.remove(CONTENT_ENCODING);
+        headers.remove(CONTENT_LENGTH);
+    }
     Ok(Received {
         status: response.status(),
-        headers: std::mem::take(response.headers_mut()),
+        headers,
         bytes: (bytes.len() <= OUTPUT_BYTES_MAX).then_some(bytes),
     })
+}
+
+/// Some servers compress a body although the request did not ask for that. It is read up to just beyond the
+/// size limit.
+fn decompressed(headers: &HeaderMap, bytes: &[u8]) -> Option<Vec<u8>> {
+    let decoder: Box<dyn Read + '_> = match headers
+        .get(CONTENT_ENCODING)?
+        .to_str()
+        .ok()?
+        .to_ascii_lowercase()
+        .as_str()
+    {
+        "gzip" | "x-gzip" => Box::new(MultiGzDecoder::new(bytes)),
+        "deflate" => Box::new(ZlibDecoder::new(bytes)),
+        _ => return None,
+    };
+    let mut plain = Vec::new();
+    decoder
+        .take(OUTPUT_BYTES_MAX as u64 + 1)
+        .read_to_end(&mut plain)
+        .ok()?;
+    Some(plain)
 }
 
 impl Received {
@@ -123,6 +157,10 @@ fn parsed(text: String, is_json: bool) -> Value {
     if text.is_empty() {
         return Value::Null;
     }
-    let json = is_json.then(|| Reader::RESULT.value(text.as_bytes()).ok());
+    let json = is_json.then(|| {
+        Reader::RESULT
+            .value(&without_lone_surrogates(text.as_bytes()))
+            .ok()
+    });
     json.flatten().unwrap_or(Value::String(text))
 }

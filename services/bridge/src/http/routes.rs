@@ -3,11 +3,13 @@
 //! `POST /orders/{id}` with the id `8/purge` is sent as `/orders/8%2Fpurge`, and many frameworks decode that before
 //! routing. With the id `import`, any framework selects `POST /orders/import`.
 
-use std::collections::BTreeSet;
-
 use percent_encoding::percent_decode_str;
 
 use crate::file::{HttpAction, HttpApi};
+
+/// The longest segment that is matched exactly. A longer one matches every pattern of several pieces whose
+/// literal ends it has, which bounds the cost.
+const SEGMENT_BYTES_MAX: usize = 256;
 
 /// All operations of an API, including those that the bridge does not serve.
 pub struct Routes(Vec<Route>);
@@ -15,22 +17,25 @@ pub struct Routes(Vec<Route>);
 struct Route {
     method: String,
     path: String,
-    /// For each segment, the literal text before, between and after its parameters.
-    segments: Vec<Vec<String>>,
+    segments: Vec<Vec<Piece>>,
     /// The length of all literal text. A router prefers the route that has more.
     specificity: usize,
 }
 
+enum Piece {
+    Literal(String),
+    Text,
+    Integer,
+    OneOf(Vec<String>),
+}
+
 impl Routes {
+    /// A file without `routes` has only those of its actions.
     pub fn of(api: &HttpApi) -> Self {
         let listed = api.routes.iter().filter_map(|it| it.split_once(' '));
-        let served = api.actions.values().map(|it| (&*it.method, &*it.path));
-        let all: BTreeSet<_> = listed.chain(served).collect();
-        Self(
-            all.into_iter()
-                .map(|(method, path)| Route::new(method, path))
-                .collect(),
-        )
+        let served = api.actions.values().filter(|_| api.routes.is_empty());
+        let all = listed.chain(served.map(|it| (&*it.method, &*it.path)));
+        Self(all.map(|(method, path)| Route::new(method, path)).collect())
     }
 
     /// Checks the path of a request, which is percent-encoded and relative to the server's URL.
@@ -61,20 +66,13 @@ impl Routes {
 impl Route {
     fn new(method: &str, path: &str) -> Self {
         let template = path.split(['?', '#']).next().unwrap_or_default();
-        let literals = |segment: &str| {
-            let parts = segment.split('{');
-            let parts = parts.map(|part| part.split_once('}').map_or(part, |(_, after)| after));
-            parts.map(str::to_owned).collect::<Vec<_>>()
-        };
-        let segments: Vec<_> = template
-            .split('/')
-            .filter(|it| !it.is_empty())
-            .map(literals)
-            .collect();
+        let segments = template.split('/').filter(|it| !it.is_empty());
+        let segments: Vec<_> = segments.map(pieces).collect();
+        let literals = segments.iter().flatten().filter_map(Piece::literal);
         Self {
             method: method.to_ascii_uppercase(),
             path: path.to_owned(),
-            specificity: segments.len() + segments.iter().flatten().map(String::len).sum::<usize>(),
+            specificity: segments.len() + literals.map(str::len).sum::<usize>(),
             segments,
         }
     }
@@ -85,35 +83,82 @@ impl Route {
         if segments.len() < self.segments.len() {
             return false;
         }
-        let pair = |(literals, segment): (&Vec<String>, &&str)| is_match(literals, segment);
-        let may_end_here = segments.len() == self.segments.len() || self.ends_with_parameter();
+        let pair = |(pieces, segment): (&Vec<Piece>, &&str)| is_match(pieces, segment);
+        let may_end_here = segments.len() == self.segments.len() || self.ends_with_text();
         if may_end_here && self.segments.iter().zip(segments).all(pair) {
             return true;
         }
-        let suffix = self.segments.strip_prefix(own.segments.as_slice());
-        let suffix = suffix.filter(|_| own.ends_with_parameter());
-        suffix.is_some_and(|suffix| suffix.iter().rev().zip(segments.iter().rev()).all(pair))
+        let Some((prefix, suffix)) = self.segments.split_at_checked(own.segments.len()) else {
+            return false;
+        };
+        let is_alike = |(one, other): (&Vec<Piece>, &Vec<Piece>)| {
+            one.iter()
+                .map(Piece::literal)
+                .eq(other.iter().map(Piece::literal))
+        };
+        own.ends_with_text()
+            && prefix.iter().zip(&own.segments).all(is_alike)
+            && matches!(prefix.last().map(Vec::as_slice), Some([Piece::Text]))
+            && suffix.iter().rev().zip(segments.iter().rev()).all(pair)
     }
 
-    fn ends_with_parameter(&self) -> bool {
-        self.segments
-            .last()
-            .is_some_and(|literals| *literals == ["", ""])
+    fn ends_with_text(&self) -> bool {
+        matches!(self.segments.last().map(Vec::as_slice), Some([Piece::Text]))
     }
 }
 
-fn is_match(literals: &[String], segment: &str) -> bool {
-    let [first, middle @ .., last] = literals else {
-        return literals == [segment];
-    };
-    let inner = segment
-        .strip_prefix(first)
-        .and_then(|rest| rest.strip_suffix(last));
-    let after = |rest: &'_ str, literal: &String| rest.find(literal).map(|at| at + literal.len());
-    let rest = inner.and_then(|inner| {
-        middle
-            .iter()
-            .try_fold(inner, |rest, literal| rest.get(after(rest, literal)?..))
-    });
-    rest.is_some()
+impl Piece {
+    fn parameter(text: &str) -> Self {
+        match text.split_once('=') {
+            Some((_, values)) => Self::OneOf(values.split(',').map(str::to_owned).collect()),
+            None if text.ends_with(":integer") => Self::Integer,
+            None => Self::Text,
+        }
+    }
+
+    fn literal(&self) -> Option<&str> {
+        match self {
+            Self::Literal(text) => Some(text),
+            Self::Text | Self::Integer | Self::OneOf(_) => None,
+        }
+    }
+
+    fn accepts(&self, text: &str) -> bool {
+        match self {
+            Self::Literal(literal) => literal == text,
+            Self::Text => true,
+            // Servers read more than digits as an integer: `+8`, `8.0`, `0x8`, `8abc`.
+            Self::Integer => text
+                .trim_start()
+                .trim_start_matches(['+', '-'])
+                .starts_with(char::is_numeric),
+            Self::OneOf(values) => values.iter().any(|value| value.eq_ignore_ascii_case(text)),
+        }
+    }
+}
+
+fn pieces(segment: &str) -> Vec<Piece> {
+    let mut pieces = Vec::new();
+    for part in segment.split('{') {
+        let (parameter, literal) = part
+            .split_once('}')
+            .map_or((None, part), |(it, after)| (Some(it), after));
+        pieces.extend(parameter.map(Piece::parameter));
+        pieces.extend((!literal.is_empty()).then(|| Piece::Literal(literal.to_owned())));
+    }
+    pieces
+}
+
+fn is_match(pieces: &[Piece], segment: &str) -> bool {
+    match pieces {
+        [] => segment.is_empty(),
+        [only] => only.accepts(segment),
+        [first, .., last] if segment.len() > SEGMENT_BYTES_MAX => {
+            segment.starts_with(first.literal().unwrap_or_default())
+                && segment.ends_with(last.literal().unwrap_or_default())
+        }
+        [first, rest @ ..] => (1..segment.len())
+            .filter_map(|at| segment.split_at_checked(at))
+            .any(|(head, tail)| first.accepts(head) && is_match(rest, tail)),
+    }
 }

@@ -39,7 +39,7 @@ pub(super) fn encode_error(error: &Value) -> Value {
 }
 
 /// Encodes a result without the parts that `output` contains.
-pub(super) fn encode(mut result: Value, output: Option<&Value>) -> Value {
+pub(crate) fn encode(mut result: Value, output: Option<&Value>) -> Value {
     let blocks = result.get("content").and_then(Value::as_array);
     let mut candidates = vec![
         ("/structuredContent".to_owned(), String::new()),

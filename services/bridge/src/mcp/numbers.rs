@@ -49,6 +49,41 @@ pub fn tag(message: Vec<u8>) -> Vec<u8> {
     tagged().unwrap_or(message)
 }
 
+/// Prepares a server's message for `rmcp`.
+pub(super) fn read(message: Vec<u8>) -> Vec<u8> {
+    match without_lone_surrogates(&message) {
+        Cow::Owned(repaired) => tag(repaired),
+        Cow::Borrowed(_) => tag(message),
+    }
+}
+
+/// Replaces each escaped half of a UTF-16 surrogate pair with U+FFFD. JavaScript writes one when it truncates
+/// a string inside an emoji, and `rmcp` would discard the whole message.
+pub fn without_lone_surrogates(json: &[u8]) -> Cow<'_, [u8]> {
+    const ESCAPE_BYTES: usize = 6;
+    let unit = |at: usize| {
+        let digits = json.get(at..at + ESCAPE_BYTES)?.strip_prefix(b"\\u")?;
+        u16::from_str_radix(str::from_utf8(digits).ok()?, 16).ok()
+    };
+    let mut repaired = Cow::Borrowed(json);
+    let mut at = 0;
+    while let Some(offset) = json
+        .get(at..)
+        .and_then(|rest| rest.iter().position(|it| *it == b'\\'))
+    {
+        at += offset;
+        at += match (unit(at), unit(at + ESCAPE_BYTES)) {
+            (Some(0xD800..=0xDBFF), Some(0xDC00..=0xDFFF)) => 2 * ESCAPE_BYTES,
+            (Some(0xD800..=0xDFFF), _) => {
+                repaired.to_mut().splice(at..at + ESCAPE_BYTES, *b"\\ufffd");
+                ESCAPE_BYTES
+            }
+            _ => 2,
+        };
+    }
+    repaired
+}
+
 /// Copies messages, one on each line, until either side closes. A line over the size limit is copied
 /// unchanged, so that its reader reports it.
 pub async fn relay(
@@ -85,7 +120,7 @@ impl CommandWrapper for Relays {
         }
         let (stdout, responses) = pipe()?;
         if let Some(from) = child.stdout.replace(stdout) {
-            tokio::spawn(relay(from, responses, tag));
+            tokio::spawn(relay(from, responses, read));
         }
         Ok(())
     }

@@ -29,11 +29,28 @@ const TOTALS: &str = "amount money total payment";
 
 const LOCATORS: &str = "url uri href link endpoint host hostname domain website webhook";
 
-const SECRETS: &str = "token secret password credential";
+/// The last word of a field with a secret. `token` is absent, because most tokens select a page.
+const SECRET_FIELDS: &str = "secret password passphrase credential";
 
-/// Returns whether the name of an action suggests that a secret is among its inputs or in its result.
-pub fn may_handle_secrets(name: &str) -> bool {
-    has_any(&words(name), SECRETS)
+/// Returns whether the names of an action or its fields suggest a secret among its inputs or in its result.
+pub fn may_handle_secrets(name: &str, action: &ActionDefinition) -> bool {
+    let is_secret = |field: &&str| {
+        let words = words(field);
+        has_any(
+            words.last().map_or(&[], std::slice::from_ref),
+            SECRET_FIELDS,
+        ) || words.concat().starts_with("authorizationheader")
+    };
+    let has_field = |schema| {
+        objects(schema)
+            .iter()
+            .any(|it| it.fields.keys().any(is_secret))
+    };
+    let name = words(name);
+    has_any(&name, "token")
+        || has_any(&name, SECRET_FIELDS)
+        || has_field(&action.input)
+        || has_field(&action.output)
 }
 
 /// Adjusts the proposed effect, labels and amount of an action. `name` is any text that names the

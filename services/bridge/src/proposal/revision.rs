@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use contracts::{
     canonical::NotCanonical,
-    ids::{InvalidId, SkillKey, SkillVersion},
+    ids::{ActionName, InvalidId, SkillKey, SkillVersion},
     manifest::SkillManifest,
 };
 use domain::skill::part_key;
@@ -50,6 +50,24 @@ pub struct Previous {
     pub manifests: BTreeMap<usize, SkillManifest>,
     pub bridge: Option<BridgeFile>,
     pub proposed: Option<Snapshot>,
+}
+
+impl Previous {
+    /// The name, method and path of each HTTP operation, the newest first. They include deleted ones.
+    pub(super) fn routes(&self) -> impl Iterator<Item = (ActionName, String, String)> {
+        let proposed = self.proposed.iter().flat_map(|it| &it.actions);
+        let proposed = proposed.filter_map(|(name, action)| {
+            let text = |field| Some(action.get("call")?.get(field)?.as_str()?.to_owned());
+            Some((name.parse().ok()?, text("method")?, text("path")?))
+        });
+        let apis = self.bridge.iter().flat_map(|file| &file.skills);
+        let apis = apis.filter_map(|skill| match &skill.tools {
+            Tools::Http(api) => Some(api),
+            Tools::Mcp(_) => None,
+        });
+        let served = apis.flat_map(|api| &api.actions);
+        proposed.chain(served.map(|(name, it)| (name.clone(), it.method.clone(), it.path.clone())))
+    }
 }
 
 /// The files to write.

@@ -41,7 +41,7 @@ async fn an_answer_says_whether_anything_was_done() {
             "shut",
             Reply::Error(Failure::transient(
                 "API_BUSY",
-                "the API responded with 429 Too Many Requests",
+                "retry after 18446744073709551615 s: the API responded with 429 Too Many Requests",
             )),
         ),
         ("later", Reply::Accepted(json!({}))),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::{Router, http::StatusCode, response::IntoResponse as _, routing::post};
-use bridge::mcp::import;
+use bridge::mcp::{import, numbers::without_lone_surrogates};
 use contracts::canonical::{decimal, reading::Reader};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -79,4 +79,11 @@ async fn over_http() {
         tokio::spawn(async { axum::serve(listener, routes).await });
         echoes(json!({ "http": { "url": url, "private": true } })).await;
     }
+}
+
+#[test]
+fn only_halves_of_surrogate_pairs_are_replaced() {
+    let json = br#""\ud83d\ude00 \\ud83d \ud83d\ud83d\ude00 \ude00 \ud83d""#;
+    let text: String = serde_json::from_slice(&without_lone_surrogates(json)).unwrap();
+    assert_eq!(text, "😀 \\ud83d \u{fffd}😀 \u{fffd} \u{fffd}");
 }

@@ -253,7 +253,10 @@ impl Request {
         let record = &output.execution;
         if record.status.is_terminal() {
             self.requests.finish(id);
-        } else if record.caller_disconnected_at.is_some() && self.is_requester(&output) {
+        } else if record.caller_disconnected_at.is_some()
+            && self.is_requester(&output)
+            && !self.is_abandoned()
+        {
             requests::report(&self.api, id, CallerState::Waiting).await;
         }
         Ok(output)
@@ -267,7 +270,7 @@ impl Request {
             && record.collected_at.is_none()
             && !result::is_unknown(output)
             && self.is_requester(output)
-            && !self.context.ct.is_cancelled()
+            && !self.is_abandoned()
         {
             requests::report(&self.api, record.execution_id, CallerState::Collected).await;
         }
@@ -316,6 +319,13 @@ impl Request {
     pub fn supports_tasks(&self) -> bool {
         let client = self.context.client_capabilities();
         client.is_some_and(|client| client.supports_tasks())
+    }
+
+    /// Returns whether the client will not read the response. Over HTTP, a client may cancel a request and
+    /// leave its connection open.
+    fn is_abandoned(&self) -> bool {
+        let is_cancelled = |session| self.requests.is_cancelled(session, &self.context.id);
+        self.context.ct.is_cancelled() || self.session.as_ref().is_some_and(is_cancelled)
     }
 
     pub fn is_requester(&self, output: &GetOutput) -> bool {

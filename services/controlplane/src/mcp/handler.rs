@@ -6,11 +6,11 @@ use rmcp::{
     ErrorData, RoleServer, ServerHandler,
     model::{
         CallToolRequestParams, CallToolResponse, CancelTaskParams, CancelledNotificationParam,
-        DetailedTask, DiscoverResult, GetPromptRequestParams, GetPromptResponse, GetTaskParams,
-        GetTaskResult, Implementation, InitializeRequestParams, InitializeResult,
-        ListPromptsResult, ListResourceTemplatesResult, ListResourcesResult, ListToolsResult,
-        PaginatedRequestParams, ReadResourceRequestParams, ReadResourceResponse,
-        ServerCapabilities, ServerConfig, SubscriptionFilter, TaskPayload,
+        CustomRequest, CustomResult, DetailedTask, DiscoverResult, ErrorCode,
+        GetPromptRequestParams, GetPromptResponse, GetTaskParams, GetTaskResult, Implementation,
+        InitializeRequestParams, InitializeResult, ListPromptsResult, ListResourceTemplatesResult,
+        ListResourcesResult, ListToolsResult, PaginatedRequestParams, ReadResourceRequestParams,
+        ReadResourceResponse, ServerCapabilities, ServerConfig, SubscriptionFilter, TaskPayload,
     },
     service::{NotificationContext, RequestContext, SubscriptionContext},
 };
@@ -195,6 +195,23 @@ impl ServerHandler for Agents {
             let session = SessionKey::new(api, "");
             self.requests.cancel(api, session, params).await;
         }
+    }
+
+    async fn on_custom_request(
+        &self,
+        request: CustomRequest,
+        _: RequestContext<RoleServer>,
+    ) -> Result<CustomResult, ErrorData> {
+        let error = request
+            .params
+            .as_ref()
+            .and_then(|it| it.get("error")?.as_str());
+        Err(
+            match error.filter(|_| request.method == super::numbers::UNREADABLE) {
+                Some(error) => ErrorData::parse_error(error.to_owned(), None),
+                None => ErrorData::new(ErrorCode::METHOD_NOT_FOUND, request.method, None),
+            },
+        )
     }
 
     async fn list_tools(

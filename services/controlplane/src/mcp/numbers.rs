@@ -1,6 +1,6 @@
 //! Keeps the digits of long numbers between an agent and `rmcp`, see [`bridge::mcp::numbers`].
 
-use std::io;
+use std::{borrow::Cow, io};
 
 use axum::{
     body::{Body, Bytes, HttpBody as _, to_bytes},
@@ -9,9 +9,10 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
-use bridge::mcp::numbers::{relay, tag};
+use bridge::mcp::numbers::{relay, tag, without_lone_surrogates};
 use contracts::canonical::decimal;
 use futures::TryStreamExt as _;
+use serde_json::{Value, json};
 use tokio::{
     io::{DuplexStream, duplex, stdin, stdout},
     task::JoinHandle,
@@ -21,11 +22,31 @@ use super::door::REQUEST_BYTES_MAX;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
+/// The method that replaces an unreadable request. Its parameter `error` is returned to the client.
+pub const UNREADABLE: &str = "control-plane/unreadable";
+
+/// Prepares a message from standard input for `rmcp`, which would never respond to a request with half of a surrogate pair.
+fn read(message: Vec<u8>) -> Vec<u8> {
+    let Cow::Owned(repaired) = without_lone_surrogates(&message) else {
+        return tag(message);
+    };
+    let parsed: Value = serde_json::from_slice(&repaired).unwrap_or_default();
+    let Some(id) = parsed.get("id").filter(|_| parsed.get("method").is_some()) else {
+        return repaired;
+    };
+    let error = "a string contains half of a UTF-16 surrogate pair, such as a truncated emoji: remove it and repeat \
+                 the call";
+    let params =
+        json!({ "error": error, "_meta": parsed.pointer("/params/_meta").unwrap_or(&json!({})) });
+    let request = json!({ "jsonrpc": "2.0", "id": id, "method": UNREADABLE, "params": params });
+    format!("{request}\n").into_bytes()
+}
+
 /// The transport on standard input and output, and the task that ends once all output is written.
 pub fn stdio() -> ((DuplexStream, DuplexStream), JoinHandle<io::Result<()>>) {
     let (requests, to_server) = duplex(BUFFER_BYTES);
     let (responses, from_server) = duplex(BUFFER_BYTES);
-    tokio::spawn(relay(stdin(), to_server, tag));
+    tokio::spawn(relay(stdin(), to_server, read));
     let writing = tokio::spawn(relay(from_server, stdout(), decimal::untag_bytes));
     ((requests, responses), writing)
 }

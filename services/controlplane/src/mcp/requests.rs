@@ -52,7 +52,7 @@ enum State {
     Started(ExecutionId),
     /// The request only waits for an execution that another request started.
     Joined(ExecutionId),
-    /// The cancellation arrived before the execution was stored.
+    /// The client has cancelled the request, for this reason.
     Cancelled(String),
 }
 
@@ -70,11 +70,23 @@ impl Requests {
         } else {
             State::Joined(execution)
         };
-        if let Some(State::Cancelled(reason)) = self.replace(session, request, state)
-            && is_started
-        {
-            log_failure(cancel(api, execution, reason).await);
+        if let Some(State::Cancelled(reason)) = self.replace(session, request, state) {
+            self.replace(session, request, State::Cancelled(reason.clone()));
+            if is_started {
+                log_failure(cancel(api, execution, reason).await);
+            }
         }
+    }
+
+    /// Returns whether the client has cancelled a request, and will therefore ignore its response.
+    pub fn is_cancelled(&self, session: &SessionKey, request: &RequestId) -> bool {
+        let request = digest(request);
+        let is_same = |entry: &&Entry| entry.session == *session && entry.request == request;
+        let entries = self.entries();
+        entries
+            .iter()
+            .rfind(is_same)
+            .is_some_and(|entry| entry.execution().is_none())
     }
 
     /// Forgets an execution whose result was returned.
@@ -114,7 +126,7 @@ impl Requests {
     }
 
     fn replace(&self, session: &SessionKey, request: &RequestId, state: State) -> Option<State> {
-        let request = Digest::of(format!("{request:?}").as_bytes());
+        let request = digest(request);
         let mut entries = self.entries();
         let is_same = |entry: &Entry| entry.session == *session && entry.request == request;
         let earlier = entries.iter().rposition(is_same);
@@ -134,6 +146,10 @@ impl Requests {
         // A panic cannot leave an entry half-written.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn digest(request: &RequestId) -> Digest {
+    Digest::of(format!("{request:?}").as_bytes())
 }
 
 impl Entry {

@@ -36,7 +36,7 @@ const CORRECTION_CHARS_MAX: usize = 4000;
 pub enum Replay {
     No,
     Yes,
-    /// The caller has made other changes with the same skill since then, so it may want the effect again.
+    /// The caller has made other changes since then, so it may want the effect again.
     Stale,
 }
 
@@ -104,6 +104,11 @@ impl<'a> Response<'a> {
                 result.content.insert(0, ContentBlock::text(note));
                 (result.is_error, result.structured_content) = (Some(true), None);
             }
+            Replay::Yes if !is_ended => result.content.push(ContentBlock::text(
+                "Note from the control plane: this request joined an identical pending call, which runs only ONCE, \
+                 possibly before calls that you made in between. If you need the effect again after those, wait for \
+                 all results, and then repeat the call.",
+            )),
             Replay::No | Replay::Yes => {}
         }
         let steps = self.output.execution.steps.iter().flatten();
@@ -172,7 +177,11 @@ impl<'a> Response<'a> {
     fn pending(&self) -> String {
         let id = self.output.execution.execution_id;
         let mut steps = self.output.execution.steps.iter().flatten();
-        let headline = if steps.any(|it| it.attempts > 0 && it.status != StepStatus::RetryWait) {
+        let has_begun = |step: &StepSummary| {
+            step.may_have_been_done.is_some()
+                || (step.attempts > 0 && step.status != StepStatus::RetryWait)
+        };
+        let headline = if steps.any(has_begun) {
             "NOT FINISHED YET"
         } else {
             "NOT EXECUTED YET"

@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 
 use contracts::{
-    ids::SkillKey,
     manifest::Effect,
     operations::execution::{ExecutionRecord, ListOutput},
     plan::{Mode, Status},
@@ -17,33 +16,19 @@ use serde_json::json;
 use super::{call, catalogue};
 use crate::api::Api;
 
-/// The most later executions that are inspected for each skill.
+/// The most later executions that are inspected.
 const LATER_MAX: u32 = 200;
 
-/// Returns whether the caller has changed something with one of the execution's skills since it completed.
+/// Returns whether the caller has changed anything since the execution completed. Every skill counts, because
+/// two servers may work on the same files. Without the right to list executions, nothing is stale.
 pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
-    let skills: BTreeSet<_> = record
-        .steps
-        .iter()
-        .flatten()
-        .map(|step| &step.uses.key)
-        .collect();
-    for skill in skills
-        .into_iter()
-        .filter(|_| record.status == Status::Completed)
-    {
-        // Without the right to list executions, the result is an ordinary replay.
-        if has_later_write(api, record, skill).await == Some(true) {
-            return true;
-        }
-    }
-    false
+    record.status == Status::Completed && has_later_write(api, record).await == Some(true)
 }
 
-async fn has_later_write(api: &Api, record: &ExecutionRecord, skill: &SkillKey) -> Option<bool> {
+async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let input = json!({
-        "actorId": api.principal, "skillKey": skill, "status": Status::Completed,
-        "createdFrom": record.updated_at, "limit": LATER_MAX,
+        "actorId": api.principal, "status": Status::Completed,
+        "updatedFrom": record.updated_at, "limit": LATER_MAX,
     });
     let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;
     let later = listed
@@ -53,9 +38,7 @@ async fn has_later_write(api: &Api, record: &ExecutionRecord, skill: &SkillKey) 
     let mut texts: BTreeSet<_> = later.map(|it| it.text.clone()).collect();
     let mut cursor = None;
     while !texts.is_empty() {
-        let page = catalogue::page(api, Some(skill.clone()), cursor)
-            .await
-            .ok()?;
+        let page = catalogue::page(api, None, cursor).await.ok()?;
         for read in page.items.iter().filter(|it| it.effect == Effect::Read) {
             texts.remove(&Some(call::text_of(read)));
         }

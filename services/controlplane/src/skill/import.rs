@@ -13,13 +13,14 @@ use bridge::{
     file::{McpServer, Process, SecretVariable, Setting},
     http::{self, import::Described},
     mcp,
-    proposal::{Found, Names, Note, Size, key_of, revise},
+    proposal::{Found, Names, Note, Size, keep_names, key_of, revise},
 };
 use contracts::{
     canonical::reading::Reader,
     ids::{ActionName, SkillKey, SkillVersion},
     manifest::{Optional, SkillManifest},
-    operations::skill::SkillStatus,
+    operations::skill::{DisableInput, DisableOutput, SkillStatus},
+    registry::OperationName,
 };
 use serde_json::{Map, Value, json};
 use skills::{review, signature::Validity};
@@ -131,6 +132,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         key: &names.key,
     };
     let previous = files.read()?;
+    notes.extend(keep_names(&mut found, &previous));
     let proposal = found.proposal(&names).map_err(anyhow::Error::new)?;
     let revision = revise(&proposal, &previous, common.version.is_some())
         .map_err(|error| Failure::Usage(error.to_string()))?;
@@ -155,6 +157,23 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     if common.install {
         // The files describe what a bridge serves, so a rejected installation must leave them unchanged.
         sign_and_install(global, &revision.manifests).await?;
+    }
+    let is_obsolete = |key: &&str| revision.manifests.iter().all(|it| it.skill.key != *key);
+    for key in previous
+        .manifests
+        .values()
+        .map(|it| it.skill.key.as_str())
+        .filter(is_obsolete)
+    {
+        notes.push(Note::general(
+            if common.install && disable_part(global, key).await? {
+                format!("`{key}` has no actions any more, and was disabled")
+            } else {
+                format!(
+                    "`{key}` has no actions any more: if it is installed, run `skill disable {key}`"
+                )
+            },
+        ));
     }
     files.write(&revision, &previous)?;
     let report = Report {
@@ -191,6 +210,26 @@ async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Resul
         install(&session.api, signed, digest).await?;
     }
     Ok(())
+}
+
+/// Disables a part that no newer version replaces. Returns `false` if it was never installed.
+async fn disable_part(global: &Global, key: &str) -> Result<bool, Failure> {
+    let session = global.session("admin")?;
+    let input = DisableInput {
+        skill_key: key.parse().map_err(anyhow::Error::new)?,
+        disabled_by: session.api.principal.clone(),
+        version: None,
+        reason: Some("a new import has no actions in this part".to_owned()),
+    };
+    match session
+        .api
+        .ask::<DisableOutput>(OperationName::SkillDisable, &input)
+        .await
+    {
+        Ok(_) => Ok(true),
+        Err(Failure::Refused(refusal)) if refusal.status == 404 => Ok(false),
+        Err(failure) => Err(failure),
+    }
 }
 
 async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {

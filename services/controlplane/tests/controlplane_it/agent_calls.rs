@@ -501,3 +501,38 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
     );
     office.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_cancelled_request_collects_no_result() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let first = pending(&agent.call("office__send", json!({})).await);
+    // Like a client whose timeout has passed, this one cancels its request and leaves the connection open.
+    patient.cancel(1).await;
+    office.approve(&first);
+    assert_eq!(patient.wait_for(&first).await["content"][0], text("call 1"));
+    assert_eq!(id(&patient.call("office__send", json!({})).await), first);
+    assert_eq!(office.calls().len(), 1);
+}
+
+#[tokio::test]
+async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
+    let office = Office::open().await;
+    let directory = office.world.directory.path().join("bundle");
+    let path = directory.to_str().unwrap();
+    office.world.ask(&["policy", "default", "--write", path]);
+    let forbid = |id, action| {
+        format!(r#"@id("{id}") forbid (principal, action, resource == SkillAction::"{action}");"#)
+    };
+    let policies = forbid("right", "office/set") + &forbid("wrong", "office-part2/send");
+    std::fs::write(directory.join("own.cedar"), policies).unwrap();
+    let printed = office.world.type_in(&["policy", "activate", path]);
+    let printed = printed.out + &printed.err;
+    assert!(
+        printed.contains(
+            "`wrong` names `office-part2/send`, which is not installed: did you mean `office/send`?"
+        ),
+        "{printed}"
+    );
+    assert!(!printed.contains("`right`"), "{printed}");
+}

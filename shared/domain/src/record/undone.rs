@@ -35,8 +35,16 @@ pub(super) fn in_vain(known: &Known) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let undone = steps.get(id)?;
         let was_done = matches!(undone.state, StepState::Completed { .. }) && !undone.undone;
-        let why = why_not(step).filter(|_| was_done)?;
-        Some(format!("step `{id}` was done, and not undone: {why}"))
+        if was_done {
+            return Some(format!(
+                "step `{id}` was done, and not undone: {}",
+                why_not(step)?
+            ));
+        }
+        let why = why_not(step).filter(|_| !undone.doubts.is_empty() && !undone.undone)?;
+        Some(format!(
+            "step `{id}` was not undone, so check it and reverse it manually: {why}"
+        ))
     });
     undoing.next()
 }

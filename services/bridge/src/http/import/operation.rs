@@ -91,6 +91,34 @@ impl<'a> Operation<'a> {
         route(self.method, self.path)
     }
 
+    /// The route with the values that its parameters accept: `GET /commits/{id:integer}.{format=diff,patch}`.
+    pub fn typed_route(&self) -> String {
+        let parameters = self.parameters().unwrap_or_default().into_iter();
+        let in_path = parameters.filter(|it| it.text("in") == Some("path"));
+        in_path.fold(self.route(), |route, parameter| {
+            let name = parameter.text("name").unwrap_or_default();
+            let schema = parameter.get("schema").and_then(|it| it.resolved().ok());
+            let schema = schema.unwrap_or(parameter);
+            let is_plain = |value: &&str| {
+                value
+                    .chars()
+                    .all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
+            };
+            let values = schema
+                .items("enum")
+                .map(|it| it.value.as_str().filter(is_plain));
+            let values = values
+                .collect::<Option<Vec<_>>>()
+                .filter(|it| !it.is_empty());
+            let constraint = match (values, schema.text("type")) {
+                (Some(values), _) => format!("={}", values.join(",")),
+                (None, Some("integer")) => ":integer".to_owned(),
+                (None, _) => String::new(),
+            };
+            route.replace(&format!("{{{name}}}"), &format!("{{{name}{constraint}}}"))
+        })
+    }
+
     pub fn is_swagger(&self) -> bool {
         self.root.get("openapi").is_none()
     }

@@ -75,7 +75,7 @@ pub async fn post(
         return Ok(StreamableHttpPostResponse::Sse(events, None));
     }
     let json = chunks.map_ok(Vec::from).try_concat().await?;
-    let message = serde_json::from_slice(&numbers::tag(json));
+    let message = serde_json::from_slice(&numbers::read(json));
     if !status.is_success() && !matches!(message, Ok(JsonRpcMessage::Error(_))) {
         return Err(failure(status));
     }
@@ -92,7 +92,7 @@ fn failure(status: StatusCode) -> Error {
 
 /// Tags the messages in a stream of events.
 pub fn tagged(events: Events) -> Events {
-    let tag = |data: String| String::from_utf8(numbers::tag(data.into_bytes())).ok();
+    let tag = |data: String| String::from_utf8(numbers::read(data.into_bytes())).ok();
     let events = events.map_ok(move |mut event| {
         event.data = event.data.and_then(tag);
         event

@@ -203,6 +203,31 @@ fn an_edited_amount_follows_a_changed_unit() {
 }
 
 #[test]
+fn an_operation_with_a_new_id_keeps_its_name_and_edits() {
+    let directory = tempfile::tempdir().unwrap();
+    let (here, manifest) = (directory.path(), directory.path().join("shop.skill.json"));
+    let mut document = document("post", "/notes", json!({}));
+    document["paths"]["/payouts"] = json!({ "post": { "operationId": "payout" } });
+    import(here, &document);
+    edit(&manifest, |manifest| {
+        let actions = &mut manifest["metadata"]["actions"];
+        actions.as_object_mut().unwrap().remove("payout");
+        actions["run"]["risk"] = json!("high");
+    });
+    document["paths"]["/notes"]["post"]["operationId"] = json!("addNote");
+    document["paths"]["/payouts"]["post"]["operationId"] = json!("makePayout");
+    for _ in 0..2 {
+        import(here, &document);
+        let actions = read(&manifest)["metadata"]["actions"].take();
+        assert_eq!(
+            actions.as_object().unwrap().keys().collect::<Vec<_>>(),
+            ["run"]
+        );
+        assert_eq!(actions["run"]["risk"], "high");
+    }
+}
+
+#[test]
 fn an_invalid_bridge_file_is_reported_by_field_and_not_overwritten() {
     let directory = tempfile::tempdir().unwrap();
     let document = document("get", "/", json!({}));

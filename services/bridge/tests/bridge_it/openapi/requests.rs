@@ -282,6 +282,9 @@ async fn a_path_parameter_cannot_select_another_operation() {
     ] {
         document["paths"][path] = json!({ "post": {} });
     }
+    let typed = |name, schema| json!({ "post": { "parameters": [{ "name": name, "in": "path", "schema": schema }] } });
+    document["paths"]["/orders/{id}.{format}"] = typed("format", json!({ "enum": ["csv"] }));
+    document["paths"]["/orders/{id}/lines"] = typed("id", json!({ "type": "integer" }));
     document["paths"]["/orders/{id}/history"] = json!({ "get": {} });
     let options = Options {
         only: vec!["run".to_owned()],
@@ -294,6 +297,8 @@ async fn a_path_parameter_cannot_select_another_operation() {
         "a/b/purge",
         "import",
         "8:cancel",
+        "v1.0.csv",
+        "+8/lines",
         "8/files/a/b",
         "8/../../admin",
     ] {
@@ -307,6 +312,8 @@ async fn a_path_parameter_cannot_select_another_operation() {
         ("a/b.txt", "a%2Fb.txt"),
         ("8/history", "8%2Fhistory"),
         ("purge", "purge"),
+        ("v1.0", "v1.0"),
+        ("new/lines", "new%2Flines"),
         ("imports", "imports"),
     ] {
         assert_eq!(

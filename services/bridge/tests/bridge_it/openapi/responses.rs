@@ -31,6 +31,14 @@ fn respond(request: &Recorded) -> axum::response::Response {
         "page" => (200, ("link", "</page?after=7>; rel=\"next\""), b""),
         "busy" => (429, ("retry-after", "1"), b""),
         "created" => (303, ("location", "/page"), b""),
+        "expired" => (303, ("location", "/users/sign_in?next=/"), b""),
+        // The text `ok`, compressed.
+        "zipped" => (
+            200,
+            ("content-encoding", "deflate"),
+            b"\x78\x9c\xcb\xcf\x06\x00\x01\x4b\x00\xdb",
+        ),
+        "invalid" => (422, ("x-request-id", "r-7"), &[b'x'; 2000]),
         "moved" => (302, ("location", "/latin"), b""),
         "away" => (302, ("location", "https://other.example/?signature=1"), b""),
         "loop" => (302, ("location", "/loop"), b""),
@@ -159,4 +167,26 @@ async fn a_rate_limited_write_is_left_to_the_executor() {
         ("API_BUSY", true, false)
     );
     assert_eq!(api.recorded.lock().unwrap().len(), 1);
+}
+
+#[tokio::test]
+async fn a_redirect_to_a_sign_in_page_is_no_success() {
+    let api = attached("post", Options::default()).await;
+    let expired = failure(&api, "expired").await;
+    assert_eq!(
+        (&*expired.code, expired.may_have_been_done),
+        ("API_REDIRECTS", true)
+    );
+}
+
+#[tokio::test]
+async fn compressed_bodies_and_rejections_arrive_whole() {
+    let api = attached("post", Options::default()).await;
+    assert_eq!(output(&api, "zipped").await["body"], "ok");
+    let rejected = api.call("run", json!({ "case": "invalid" })).await;
+    let native = rejected.native.unwrap().to_string();
+    assert!(
+        native.contains("r-7") && native.contains(&"x".repeat(2000)),
+        "{native}"
+    );
 }

@@ -139,9 +139,9 @@ fn cautions(name: &ActionName, action: &ActionDefinition) -> impl Iterator<Item 
         format!("labelled `{OPEN_WORLD}`, because a read can carry data to an outside party");
     let is_open_read = action.effect == Effect::Read && action.labels.contains(OPEN_WORLD);
     let open = is_open_read.then_some(open);
-    let secret = "may take or return a secret, which the log would store: delete the action if agents do not \
-                  need it, or add the label `secret`";
-    let secret = may_handle_secrets(name.as_str()).then(|| secret.to_owned());
+    let secret = "may take or return a secret, which the log would store: delete the action from the manifest unless \
+                  agents need it";
+    let secret = may_handle_secrets(name.as_str(), action).then(|| secret.to_owned());
     moves_money
         .then_some(money)
         .into_iter()
@@ -183,7 +183,11 @@ fn notes(notes: &[Note]) -> Vec<String> {
     let line = |(message, names): (&str, Vec<&str>)| {
         let subject = match names.split_at_checked(NAMED_MAX) {
             Some((named, rest @ [_, ..])) => {
-                format!(" {} and {} more", named.join(", "), rest.len())
+                format!(
+                    " {} and {} more (see `--json`)",
+                    named.join(", "),
+                    rest.len()
+                )
             }
             _ if names.is_empty() => String::new(),
             _ => format!(" {}", names.join(", ")),

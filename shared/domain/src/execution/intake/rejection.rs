@@ -113,7 +113,7 @@ pub enum Rejection {
          never an agent"
     )]
     MayNotResolve(PrincipalId),
-    #[error("the output is not what the action brings; the findings say why")]
+    #[error("the output does not match the action's schema: pass a complete `output` (`--output`)")]
     OutputInvalid(Vec<Finding>),
     #[error("`{by}` sent something else under `{name}` at {at}")]
     AlreadySignalled {

@@ -1,0 +1,50 @@
+//! Keeps the name of an HTTP operation whose `operationId` has changed, because policies and edits refer to it.
+
+use std::collections::BTreeMap;
+
+use contracts::ids::ActionName;
+
+use super::{Found, Note, Previous};
+use crate::file::Tools;
+
+/// Gives each operation the name that its method and path had in the previous import.
+pub fn keep_names(found: &mut Found, previous: &Previous) -> Vec<Note> {
+    let Tools::Http(api) = &mut found.tools else {
+        return Vec::new();
+    };
+    // An older version in the bridge file counts only if a newer one does not have the route.
+    let mut names = BTreeMap::new();
+    for (name, method, path) in previous.routes() {
+        names.entry(route(&method, &path)).or_insert(name);
+    }
+    let renamed = api.actions.iter().filter_map(|(new, action)| {
+        let old = names.get(&route(&action.method, &action.path))?;
+        (!api.actions.contains_key(old)).then(|| (new.clone(), old.clone()))
+    });
+    let renamed: Vec<(ActionName, ActionName)> = renamed.collect();
+    let mut notes = Vec::new();
+    for (new, old) in renamed {
+        if api.actions.contains_key(&old) {
+            continue;
+        }
+        let (action, definition) = (api.actions.remove(&new), found.actions.remove(&new));
+        api.actions.extend(action.map(|it| (old.clone(), it)));
+        found.actions.extend(definition.map(|it| (old.clone(), it)));
+        let message =
+            "has a new `operationId`, and keeps its name so that policies and edits still apply";
+        notes.push(Note::about(&old, message.to_owned()));
+    }
+    notes
+}
+
+/// A method and path without the names of its parameters.
+fn route(method: &str, path: &str) -> String {
+    let literals = path
+        .split('{')
+        .map(|part| part.split_once('}').map_or(part, |(_, after)| after));
+    format!(
+        "{} {}",
+        method.to_ascii_uppercase(),
+        literals.collect::<Vec<_>>().join("{}")
+    )
+}

@@ -1,0 +1,42 @@
+//! Finds skills and actions that a policy names and that are not installed. Such a `forbid` has no effect.
+
+use std::collections::BTreeSet;
+
+use contracts::{bundle::Bundle, operations::action::ActionSummary};
+
+use crate::{api::Api, mcp::catalogue};
+
+/// One warning for each such name. There are none if the actions cannot be listed.
+pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
+    let Ok(engine) = policy::engine::Engine::load(bundle) else {
+        return Vec::new();
+    };
+    let named: BTreeSet<_> = engine.named_resources().collect();
+    let mut installed: Vec<ActionSummary> = Vec::new();
+    let mut cursor = None;
+    while !named.is_empty() {
+        let Ok(page) = catalogue::page(api, None, cursor).await else {
+            return Vec::new();
+        };
+        installed.extend(page.items);
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    let is_installed = |name: &str| {
+        installed
+            .iter()
+            .any(|it| it.uses == name || it.skill_key.as_str() == name)
+    };
+    let unknown = named.iter().filter(|(_, name)| !is_installed(name));
+    let warning = |(policy, name): &(&str, String)| {
+        let action = name.split_once('/').map(|(_, action)| action);
+        let similar = installed
+            .iter()
+            .find(|it| Some(it.action.as_str()) == action);
+        let hint = similar.map_or_else(String::new, |it| format!(": did you mean `{}`?", it.uses));
+        format!("policy `{policy}` names `{name}`, which is not installed{hint}")
+    };
+    unknown.map(warning).collect()
+}
