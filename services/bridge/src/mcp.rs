@@ -250,7 +250,7 @@ fn changed(tool: &str, is_listed: bool) -> Failure {
     };
     let message = format!(
         "the tool `{tool}` {what}: run `controlplane skill import mcp` again, then review and install the \
-         new version"
+         new version. If that is done, repeat the call"
     );
     Failure::permanent("TOOL_CHANGED", message)
 }

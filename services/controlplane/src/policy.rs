@@ -28,7 +28,7 @@ use crate::{
 };
 
 mod files;
-mod references;
+pub mod references;
 mod simulate;
 
 #[derive(Debug, clap::Subcommand)]

@@ -58,10 +58,11 @@ pub(crate) async fn resolve(
     })
     .await?;
     let unresolved = unresolved(&done.history, said.run_id);
-    let is_left =
-        done.history.state().known().is_some_and(|known| {
-            known.collected_at().is_some() && known.run_id() == Some(said.run_id)
-        });
+    let is_left = done
+        .history
+        .state()
+        .known()
+        .is_some_and(|known| known.is_ended() && known.run_id() == Some(said.run_id));
     let next = RunId {
         number: said.run_id.number + 1,
         ..said.run_id

@@ -203,7 +203,7 @@ codes! {
     NotFailed = "NOT_FAILED", 409, "the run has not failed",
         "look at it with `execution.get`; only a run that failed is retried";
     RetryNotPermitted = "RETRY_NOT_PERMITTED", 409, "a retry would go round a decision",
-        "submit the intent again: what people or policy have decided is not tried again";
+        "check with `execution explain` which steps remain completed, and submit a new intent for only what is missing";
     MayHaveBeenDone = "MAY_HAVE_BEEN_DONE", 409, "a step may have been done already",
         "look where its effect would show; then name the step in `confirm` to have it done again";
     NothingToResolve = "NOTHING_TO_RESOLVE", 409, "nobody has to say what became of the step",

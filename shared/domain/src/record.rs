@@ -287,7 +287,10 @@ fn may_retry(known: &Known) -> Option<bool> {
 
 /// Whether a person may say what became of a step, as [`crate::execution::intake::resolve`] decides it.
 fn may_resolve(known: &Known, step: &Step) -> bool {
-    let run = known.run_id().filter(|_| may_retry(known) == Some(true));
+    let has_room = known.head.version < known.rules.events_max();
+    let is_permitted =
+        may_retry(known).is_some_and(|may| may || (has_room && !step.doubts.is_empty()));
+    let run = known.run_id().filter(|_| is_permitted);
     run.is_some_and(|run| step.may_be_resolved() && step.resolved_after(run).is_none())
 }
 

@@ -242,8 +242,6 @@ impl<'a> Importer<'a, '_> {
             _ => (Effect::External, DeclaredRisk::Medium),
         };
         let takes_key = effect != Effect::Read && inputs.takes_idempotency_key;
-        // Without a key, a repeated DELETE would report a failure although the first one succeeded.
-        let is_idempotent = takes_key || operation.method == "put";
         let texts = ["summary", "description"].map(|field| operation.node.text(field));
         let description = texts.into_iter().flatten().find(|text| !text.is_empty());
         let mut definition = ActionDefinition {
@@ -258,7 +256,8 @@ impl<'a> Importer<'a, '_> {
             visible: BTreeMap::new(),
             timeout_ms: None,
             retry: takes_key.then(RetryPolicy::default),
-            remembers_keys: is_idempotent.then_some(true),
+            // The method alone proves nothing: many APIs charge or append with `PUT`.
+            remembers_keys: takes_key.then_some(true),
         };
         classify(&format!("{} {path}", operation.id), &mut definition, false);
         Ok((definition, action, notes))

@@ -77,6 +77,8 @@ pub fn of_response(received: &Received, action: &HttpAction, secrets: &Secrets) 
             let target = target.split('?').next().unwrap_or_default();
             let remedy = if is_sign_in(target) {
                 "it appears to be a sign-in page, so check the credentials"
+            } else if !action.is_safe() && status != StatusCode::FOUND {
+                "correct the path parameters, or the URL in the bridge file"
             } else {
                 "correct the URL in the bridge file, or add the status to `response.redirects`"
             };

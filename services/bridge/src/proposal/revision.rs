@@ -8,7 +8,7 @@ use contracts::{
     ids::{ActionName, InvalidId, SkillKey, SkillVersion},
     manifest::SkillManifest,
 };
-use domain::skill::part_key;
+use domain::skill::{part_key, part_number};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -107,7 +107,7 @@ pub fn revise(
         actions: edited,
         settings,
         parts,
-    } = Edited::of(previous, &new)?;
+    } = Edited::of(&key, previous, &new)?;
     let base = match (&previous.proposed, settings.values().next()) {
         (_, None) => Snapshot::default(),
         (Some(proposed), Some(_)) => proposed.clone(),
@@ -176,7 +176,7 @@ struct Edited {
 }
 
 impl Edited {
-    fn of(previous: &Previous, new: &Snapshot) -> Result<Self, RevisionError> {
+    fn of(key: &SkillKey, previous: &Previous, new: &Snapshot) -> Result<Self, RevisionError> {
         let mut edited = Self::default();
         let entries = previous.bridge.iter().flat_map(|file| &file.skills);
         for (number, manifest) in &previous.manifests {
@@ -205,6 +205,19 @@ impl Edited {
             edited.parts.extend(names.map(|it| (it.clone(), *number)));
             edited.actions.extend(part.actions);
             edited.settings.insert(*number, part.settings);
+        }
+        // An action that returns gets its earlier part, because policies name the part.
+        for entry in entries {
+            let number = if entry.key == *key {
+                Some(1)
+            } else {
+                part_number(key, entry.key.as_str())
+            };
+            if let (Some(number), Tools::Http(api)) = (number, &entry.tools) {
+                for name in api.actions.keys() {
+                    edited.parts.entry(name.to_string()).or_insert(number);
+                }
+            }
         }
         Ok(edited)
     }

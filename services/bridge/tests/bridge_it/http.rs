@@ -62,8 +62,7 @@ async fn an_answer_says_whether_anything_was_done() {
                 ..Failure::in_doubt(
                     "API_REDIRECTS",
                     "the API responded with 307 Temporary Redirect to `/works`, which the bridge does \
-                     not follow: correct the URL in the bridge file, or add the status to \
-                     `response.redirects`",
+                     not follow: correct the path parameters, or the URL in the bridge file",
                 )
             }),
         ),

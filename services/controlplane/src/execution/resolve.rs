@@ -76,10 +76,9 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         let status = screen.state(output.status.as_str());
         match (&output.run_id, output.unresolved.as_deref()) {
             (Some(run), _) => format!("goes on  as run {run}  {status}"),
-            (None, None) => format!(
-                "recorded  not resumed, because its caller has received the failure and may have repeated the \
-                 request: use `execution retry` if it has not  {status}"
-            ),
+            (None, None) => {
+                format!("recorded  not resumed: `execution explain` shows why  {status}")
+            }
             (None, Some(steps)) => {
                 let steps = steps.iter().map(|step| format!("`{step}`"));
                 let steps = steps.collect::<Vec<_>>().join(", ");

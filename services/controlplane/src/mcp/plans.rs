@@ -224,6 +224,11 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
         )));
     }
     if output.execution.status.is_terminal() && result::is_unknown(&output) {
+        if result::is_partial(&output) {
+            let message = "this plan has completed steps, which an identical plan would repeat: submit only the \
+                           missing steps";
+            return Err(invalid(message.to_owned()));
+        }
         requests::report(&request.api, id, CallerState::Collected).await;
         let text = "The unknown outcome is acknowledged. An identical call is now a new call.";
         return Ok(CallToolResult::success(vec![ContentBlock::text(text)]).into());

@@ -88,6 +88,10 @@ impl<'a> Response<'a> {
             self.output.execution.updated_at,
         );
         match self.replay {
+            Replay::Yes if is_partial(self.output) => result.content.push(ContentBlock::text(
+                "Note from the control plane: this is the replayed result of an identical earlier plan. Nothing \
+                 was run again.",
+            )),
             Replay::Yes if is_ended && !is_unknown(self.output) => {
                 result.content.push(ContentBlock::text(format!(
                     "Note from the control plane: this is the replayed result of an identical earlier call \
@@ -245,6 +249,14 @@ pub fn is_unknown(output: &GetOutput) -> bool {
     })
 }
 
+/// Returns whether a plan has ended with some of its steps completed, which a repetition would run again.
+pub fn is_partial(output: &GetOutput) -> bool {
+    let mut steps = output.execution.steps.iter().flatten();
+    output.execution.status == Status::Failed
+        && call_values(output).is_none()
+        && steps.any(|step| step.undoes.is_none() && step.status == StepStatus::Completed)
+}
+
 /// The sentences that describe the state of an execution.
 pub fn reasons(output: &GetOutput) -> impl Iterator<Item = &Explained> {
     output.explanation.iter().flatten()
@@ -311,13 +323,16 @@ fn failure(output: &GetOutput) -> String {
     let findings: Vec<&Finding> = record.findings.iter().flatten().collect();
     let mut lines: Vec<String> = Vec::new();
     if is_unknown(output) {
-        lines.push(
-            "OUTCOME UNKNOWN: the call may or may not have taken effect. Check before you try another \
-             way. For 24 hours, an identical call returns this message until an operator resolves the \
-             execution. If you have verified that nothing happened, call `cancel_execution` with this id, \
-             and then repeat the call."
-                .to_owned(),
-        );
+        lines.push(format!(
+            "OUTCOME UNKNOWN: the call may or may not have taken effect. Check before you try another way. For 24 \
+             hours, an identical call returns this message until an operator resolves the execution. If you have \
+             verified that nothing happened, {}",
+            if is_partial(output) {
+                "submit only the missing steps: this plan's other steps have completed."
+            } else {
+                "call `cancel_execution` with this id, and then repeat the call."
+            }
+        ));
         // The sentence about the failure includes the doubt.
         let reasons = reasons(output).filter(|it| it.kind != Standing::InDoubt);
         lines.extend(reasons.map(|it| it.text.clone()));

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use contracts::{
     manifest::Effect,
-    operations::execution::{ExecutionRecord, ListOutput},
+    operations::execution::{ExecutionRecord, ListOutput, StepStatus, StepSummary},
     plan::{Mode, Status},
     registry::OperationName,
 };
@@ -19,15 +19,20 @@ use crate::api::Api;
 /// The most later executions that are inspected.
 const LATER_MAX: u32 = 200;
 
-/// Returns whether the caller has changed anything since the execution completed. Every skill counts, because
+/// Returns whether the caller may have changed anything since the execution completed. Every skill counts, because
 /// two servers may work on the same files. Without the right to list executions, nothing is stale.
 pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
-    record.status == Status::Completed && has_later_write(api, record).await == Some(true)
+    // A cancellation may have come too late to stop the call.
+    let is_done =
+        |step: &StepSummary| step.undoes.is_some() || step.status == StepStatus::Completed;
+    let is_success = record.status == Status::Completed
+        || (record.status == Status::Failed && record.steps.iter().flatten().all(is_done));
+    is_success && has_later_write(api, record).await == Some(true)
 }
 
 async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let input = json!({
-        "actorId": api.principal, "status": Status::Completed,
+        "actorId": api.principal, "statuses": [Status::Completed, Status::Failed],
         "updatedFrom": record.updated_at, "limit": LATER_MAX,
     });
     let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;

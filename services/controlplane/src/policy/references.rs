@@ -40,3 +40,11 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     };
     unknown.map(warning).collect()
 }
+
+/// The same warnings for the active policy.
+pub async fn of_active(api: &Api) -> Vec<String> {
+    match super::get(api, None, None).await {
+        Ok(active) => warnings(api, &active.bundle).await,
+        Err(_) => Vec::new(),
+    }
+}

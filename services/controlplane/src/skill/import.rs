@@ -27,7 +27,7 @@ use skills::{review, signature::Validity};
 
 use self::{credentials::assignment, files::Files, report::Report};
 use super::{install, signing};
-use crate::{failure::Failure, session::Global};
+use crate::{failure::Failure, policy::references, session::Global};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -176,6 +176,10 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         ));
     }
     files.write(&revision, &previous)?;
+    if common.install && !revision.changes.is_empty() {
+        let unknown = references::of_active(&global.session("admin")?.api).await;
+        notes.extend(unknown.into_iter().map(Note::general));
+    }
     let report = Report {
         found: &found,
         revision: &revision,

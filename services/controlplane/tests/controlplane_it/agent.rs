@@ -4,7 +4,7 @@ use std::{
     fs,
     net::SocketAddr,
     sync::{
-        Arc, Mutex,
+        Arc, Barrier, Mutex,
         atomic::{AtomicU64, Ordering},
     },
     thread::JoinHandle,
@@ -32,6 +32,8 @@ type Calls = Arc<Mutex<Vec<Value>>>;
 
 pub struct Office {
     pub world: World,
+    /// A call with the argument `slow` waits here twice: when it arrives, and before it responds.
+    pub slow_call: Arc<Barrier>,
     calls: Calls,
     url: String,
     bridge: Process,
@@ -53,11 +55,11 @@ fn socket(address: SocketAddr) -> TcpSocket {
 }
 
 impl Server {
-    fn start(port: &TcpSocket, calls: &Calls) -> Self {
+    fn start(port: &TcpSocket, calls: &Calls, slow_call: &Arc<Barrier>) -> Self {
         let listener = socket(port.local_addr().unwrap()).listen(128).unwrap();
         let listener = listener.into_std().unwrap();
         let routes = Router::new().route("/mcp", post(serve));
-        let routes = routes.with_state(Arc::clone(calls));
+        let routes = routes.with_state((Arc::clone(calls), Arc::clone(slow_call)));
         let (stop, stopped) = oneshot::channel();
         // Commands block the test's thread, and some of them call this server.
         let thread = std::thread::spawn(move || {
@@ -84,7 +86,10 @@ pub struct Agent {
 
 /// `get` and `set` run without approval, and `send` requires one. The argument `reply` is the result; `"crash"` gives
 /// status 500.
-async fn serve(State(calls): State<Calls>, Json(request): Json<Value>) -> Response {
+async fn serve(
+    State((calls, slow_call)): State<(Calls, Arc<Barrier>)>,
+    Json(request): Json<Value>,
+) -> Response {
     let result = match request["method"].as_str().unwrap() {
         "initialize" => json!({
             "protocolVersion": "2025-11-25", "capabilities": { "tools": {} },
@@ -104,6 +109,10 @@ async fn serve(State(calls): State<Calls>, Json(request): Json<Value>) -> Respon
         }
         "tools/call" => {
             let arguments = &request["params"]["arguments"];
+            if arguments["slow"] == true {
+                slow_call.wait();
+                slow_call.wait();
+            }
             let mut calls = calls.lock().unwrap();
             calls.push(arguments.clone());
             match &arguments["reply"] {
@@ -146,7 +155,8 @@ impl Office {
         let calls = Calls::default();
         let port = socket(([127, 0, 0, 1], 0).into());
         let url = format!("http://{}/mcp", port.local_addr().unwrap());
-        let server = Some(Server::start(&port, &calls));
+        let slow_call = Arc::new(Barrier::new(2));
+        let server = Some(Server::start(&port, &calls, &slow_call));
         let world = World::up().await;
         let directory = world.directory.path();
         let out = directory.to_str().unwrap();
@@ -163,6 +173,7 @@ impl Office {
         let bridge = bridge(&world);
         Self {
             world,
+            slow_call,
             calls,
             url,
             bridge,
@@ -178,7 +189,7 @@ impl Office {
     }
 
     pub fn start_server(&mut self) {
-        self.server = Some(Server::start(&self.port, &self.calls));
+        self.server = Some(Server::start(&self.port, &self.calls, &self.slow_call));
     }
 
     /// Edits an action in the imported manifest. [`Self::upgrade`] installs the edit.

@@ -536,3 +536,61 @@ async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
     );
     assert!(!printed.contains("`right`"), "{printed}");
 }
+
+#[tokio::test]
+async fn an_unknown_outcome_can_be_recorded_after_compensation() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": {}, "compensate": { "uses": "office__set", "with": {} } },
+        { "id": "b", "uses": "office__set", "needs": ["a"], "with": { "n": 1 } },
+        { "id": "c", "uses": "office__set", "needs": ["b"], "with": { "reply": "crash" } },
+    ] });
+    let submit = || agent.call("submit_plan", json!({ "text": "Set it", "plan": plan }));
+    let unknown = submit().await;
+    contains(&unknown["content"][0], "submit only the missing steps");
+    let kept = agent
+        .call("cancel_execution", json!({ "executionId": id(&unknown) }))
+        .await;
+    assert_eq!(kept["isError"], true);
+
+    let words = [
+        "execution",
+        "resolve",
+        id(&unknown),
+        "c",
+        "--not-done",
+        "--reason",
+        "not in the log",
+    ];
+    let resolved = office.world.ask(&words);
+    assert_eq!(
+        (&resolved["status"], &resolved["runId"]),
+        (&json!("failed"), &Value::Null)
+    );
+    let settled = submit().await;
+    assert_eq!(
+        (id(&settled), &execution(&settled)["status"]),
+        (id(&unknown), &json!("failed"))
+    );
+    assert_eq!(office.calls().len(), 4);
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_call_that_completed_after_its_cancellation_becomes_stale_too() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let first = pending(&agent.call("office__send", json!({ "slow": true })).await);
+    office.approve(&first);
+    office.slow_call.wait();
+    agent.cancel(1).await;
+    office.slow_call.wait();
+    office.world.type_in(&["execution", "watch", &first]);
+    patient.call("office__set", json!({})).await;
+    let again = patient.call("office__send", json!({ "slow": true })).await;
+    assert_eq!(
+        (id(&again), &execution(&again)["status"]),
+        (&*first, &json!("stale"))
+    );
+}

@@ -15,8 +15,13 @@ use super::{
 impl Execution {
     pub(super) fn resolved(&mut self, event: &StepResolved) -> Check {
         let id = &event.step_id;
-        let goes_on = matches!(self.stage, Stage::Ended(End::Failed(code)) if code.may_retry());
-        ensure(goes_on, Rule::ResolvedUnpermitted, || {
+        let is_unknown = self
+            .steps
+            .get(id)
+            .is_some_and(|step| !step.doubts.is_empty());
+        let only_records = is_unknown && event.resolution != Resolution::Retry;
+        let is_permitted = matches!(self.stage, Stage::Ended(End::Failed(code)) if code.may_retry() || only_records);
+        ensure(is_permitted, Rule::ResolvedUnpermitted, || {
             format!("step `{id}` was resolved at {:?}", self.stage)
         })?;
         let asks_people = self.steps.get(id).is_some_and(|step| {

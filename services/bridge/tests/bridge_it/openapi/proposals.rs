@@ -228,6 +228,14 @@ fn an_operation_with_a_new_id_keeps_its_name_and_edits() {
 }
 
 #[test]
+fn no_method_alone_permits_a_repetition() {
+    for method in ["put", "delete", "post"] {
+        let described = described(&document(method, "/things", json!({})));
+        assert_eq!(action(&described, "run").remembers_keys, None, "{method}");
+    }
+}
+
+#[test]
 fn an_invalid_bridge_file_is_reported_by_field_and_not_overwritten() {
     let directory = tempfile::tempdir().unwrap();
     let document = document("get", "/", json!({}));

@@ -326,10 +326,11 @@ pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
     let Stage::Failed { stop, .. } = &known.stage else {
         return Err("only after a run that failed is a step resolved".to_owned());
     };
-    if !stop.code.may_retry() {
+    let may_retry = stop.code.may_retry();
+    let step = step_of_last_run(known, event.run_id, &event.step_id)?;
+    if !may_retry && (step.doubts.is_empty() || event.resolution == Resolution::Retry) {
         return Err("it would go round a decision".to_owned());
     }
-    let step = step_of_last_run(known, event.run_id, &event.step_id)?;
     if !step.may_be_resolved() || step.resolved_after(event.run_id).is_some() {
         return Err("nobody has to say what became of the step".to_owned());
     }

@@ -75,7 +75,7 @@ pub enum Rejection {
     NotFailed(Status),
     #[error("the run ended with `{}`: to try it again would go round that decision", .0.as_str())]
     RetryNotPermitted(FailureCode),
-    #[error("what run `{0}` had done was undone, so it does not go on: submit the intent again")]
+    #[error("run `{0}` was compensated, so it cannot be retried")]
     Undone(RunId),
     #[error(
         "its caller has received the failure and may have repeated the request: check that, then retry this \

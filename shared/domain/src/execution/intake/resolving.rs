@@ -67,8 +67,17 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
     if let Stage::Failed { run: None, .. } = &known.stage {
         return Err(Rejection::NothingToResolve(answer.step.clone()));
     }
-    let run = failed_run(known, answer.run)?;
+    let (run, code) = failed_run(known, answer.run)?;
     let state = run.steps.get(&answer.step);
+    // An unknown outcome can be recorded even if the run cannot resume.
+    let is_in_doubt = state.is_some_and(|state| !state.doubts.is_empty());
+    let only_records = is_in_doubt && answer.resolution != Resolution::Retry;
+    if !only_records && !code.may_retry() {
+        return Err(Rejection::RetryNotPermitted(code));
+    }
+    if !only_records && run.has_undone() {
+        return Err(Rejection::Undone(run.id(known.id)));
+    }
     if !state.is_some_and(Step::may_be_resolved) {
         return Err(Rejection::NothingToResolve(answer.step.clone()));
     }
@@ -86,14 +95,16 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
     Ok(vec![resolved(known, run, answer, now)])
 }
 
-/// Continues the execution after a step was resolved, as a retry does. Appends nothing while another
-/// step may have been done that must not be repeated unasked, or if the caller may have repeated the request.
+/// Resumes the execution after a step was resolved, as a retry does. Appends nothing if it cannot be retried,
+/// if another step's outcome is still unknown, or if the caller may have repeated the request.
 pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp) -> Decision {
     if is_left_to_caller(known, run) {
         return Ok(Vec::new());
     }
     match retry(known, run, &[], by, Some(reason), now) {
-        Err(Rejection::MayHaveBeenDone(_)) => Ok(Vec::new()),
+        Err(
+            Rejection::MayHaveBeenDone(_) | Rejection::RetryNotPermitted(_) | Rejection::Undone(_),
+        ) => Ok(Vec::new()),
         decided => decided,
     }
 }
@@ -138,7 +149,7 @@ fn earlier<'a>(known: &'a Known, answer: &Answer) -> Option<&'a StepResolved> {
         earlier.run_id == run
     } else {
         let failed = failed_run(known, None).ok();
-        let has_failed_since = failed.is_some_and(|run| run.id(known.id) != earlier.run_id);
+        let has_failed_since = failed.is_some_and(|(run, _)| run.id(known.id) != earlier.run_id);
         !(has_failed_since && state.may_be_resolved())
     };
     is_it.then_some(earlier)
@@ -149,8 +160,8 @@ fn says_the_same(earlier: &StepResolved, answer: &Answer) -> bool {
         && facts_digest(&earlier.output) == facts_digest(&answer.output)
 }
 
-/// The last run, if it failed in a way that a retry may follow.
-fn failed_run(known: &Known, named: Option<RunId>) -> Result<&Run, Rejection> {
+/// The last run if it failed, and the reason.
+fn failed_run(known: &Known, named: Option<RunId>) -> Result<(&Run, FailureCode), Rejection> {
     let Stage::Failed {
         stop,
         run: Some(run),
@@ -167,16 +178,10 @@ fn failed_run(known: &Known, named: Option<RunId>) -> Result<&Run, Rejection> {
         Some(named) if named != last => return Err(Rejection::RunEnded(named)),
         Some(_) | None => {}
     }
-    if !stop.code.may_retry() {
-        return Err(Rejection::RetryNotPermitted(stop.code));
-    }
     if known.head.version >= known.rules.events_max() {
         return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
     }
-    if run.has_undone() {
-        return Err(Rejection::Undone(last));
-    }
-    Ok(run)
+    Ok((run, stop.code))
 }
 
 /// All faults of an output that a person gives. It has to fit the action as a worker's output does.
