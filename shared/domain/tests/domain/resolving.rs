@@ -299,19 +299,23 @@ fn only_a_step_that_failed_or_may_have_been_done_is_resolved() {
 }
 
 #[test]
-fn nothing_is_resolved_where_people_or_policy_have_decided() {
+fn after_a_cancellation_an_outcome_is_recorded_and_nothing_resumes() {
     let cancelled = paying(&[pay("pay")])
         .driven()
         .when(Input::Cancel("sam"))
         .when(silent("pay", 1))
         .when_woken(1)
         .then(["failed: CANCELLED"]);
-    for resolution in [Resolution::Done, Resolution::NotDone, Resolution::Retry] {
-        let code = refused(&cancelled, &answer("pay", resolution, "ann"));
-        assert_eq!(code, "RETRY_NOT_PERMITTED");
-    }
     let steps = record::record(cancelled.known()).steps.unwrap();
-    assert_eq!(steps[0].may_resolve, None);
+    assert_eq!(steps[0].may_resolve, Some(true));
+    let code = refused(&cancelled, &answer("pay", Resolution::Retry, "ann"));
+    assert_eq!(code, "RETRY_NOT_PERMITTED");
+    for resolution in [Resolution::Done, Resolution::NotDone] {
+        let (world, events) = say(cancelled.clone(), &answer("pay", resolution, "ann")).unwrap();
+        assert_eq!(events, [RESOLVED]);
+        assert_eq!(record::record(world.known()).may_have_been_done, None);
+        world.when_woken(1).then_nothing().is(Status::Failed);
+    }
 }
 
 #[test]
