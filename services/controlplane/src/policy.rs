@@ -265,7 +265,7 @@ fn warnings(bundle: &Bundle, global: &Global) -> Vec<String> {
     let policies = policies.then_some("this bundle has no policy: everything is denied under it");
     let trust = bundle.trust.publishers.is_empty();
     let trust =
-        trust.then_some("this bundle trusts no publisher: no skill can be installed under it");
+        trust.then_some("this bundle trusts no publisher: no skill can be installed under it, and installed skills are denied");
     let lacks = policies.into_iter().chain(trust).map(str::to_owned);
     lacks.chain(missing::approvers(bundle, global)).collect()
 }

@@ -180,7 +180,7 @@ pub fn compile_by(
         return Err(refused(findings));
     }
     let mut steps: Vec<PlanStep> = (resolved.iter())
-        .filter_map(|step| plan_step(step, params.as_ref(), rules))
+        .filter_map(|step| plan_step(step, params.as_ref(), rules, workspace, catalogue))
         .collect();
     steps.sort_by(|a, b| a.id.cmp(&b.id));
     let pins: BTreeSet<Pin> = steps.iter().map(|step| step.uses.clone()).collect();
@@ -419,9 +419,14 @@ fn plan_step(
     resolved: &Resolved<'_>,
     params: Option<&Params<'_>>,
     rules: Rules,
+    workspace: &WorkspaceId,
+    catalogue: &Catalogue,
 ) -> Option<PlanStep> {
     let step = resolved.step;
     let (skill, action) = resolved.action?;
+    let current = catalogue.successor(workspace, &skill.pin, &step.uses.as_ref()?.action);
+    let current = current.filter(|_| rules.inherit_raised_effects());
+    let is_repeatable = may_repeat(action) && current.is_none_or(may_repeat);
     let with = binding::settled(rules.forms(), &step.with);
     let Before { needs, after } = before(resolved);
     Some(PlanStep {
@@ -438,7 +443,7 @@ fn plan_step(
             .unwrap_or_else(|| unasked_retry(action, rules)),
         timeout_ms: timeout_ms(step, &with, skill, action),
         with,
-        ask_before_repeat: rules.ask_before_repeat() && !may_repeat(action),
+        ask_before_repeat: rules.ask_before_repeat() && !is_repeatable,
     })
 }
 

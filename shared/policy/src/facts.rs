@@ -186,12 +186,20 @@ fn step_facts(
             .filter(|it| CAUTIONS.contains(&it.as_str()))
             .cloned(),
     );
-    let mut visible_inputs = visible(current, inputs);
-    visible_inputs.extend(visible(action, inputs));
+    let is_clear =
+        |pointer: &String| !(rules.distrust_similar_fields() && has_lookalike(inputs, pointer));
+    let mut visible_inputs = visible(current, inputs, is_clear);
+    visible_inputs.extend(visible(action, inputs, is_clear));
     // The unit may have changed, so the larger reading counts.
     let readings = [&current.amount, &action.amount]
         .into_iter()
         .flatten()
+        .filter(|it| {
+            [&it.minor, &it.decimal, &it.currency]
+                .into_iter()
+                .flatten()
+                .all(is_clear)
+        })
         .map(stated);
     let reading = readings.max_by_key(|it| it.amount.as_ref().map(|amount| amount.minor));
     let Stated { amount, unread } = reading.unwrap_or_default();
@@ -227,8 +235,27 @@ fn under_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
     step
 }
 
+/// Returns whether a field on the way to `pointer` has a sibling whose name differs only in case or separators.
+/// Many JSON decoders, such as Go's, would use that sibling instead of the value that policy sees.
+fn has_lookalike(inputs: &Value, pointer: &str) -> bool {
+    let folded = |name: &str| name.replace(['_', '-'], "").to_lowercase().to_uppercase();
+    pointer.match_indices('/').any(|(at, _)| {
+        let (parent, rest) = pointer.split_at(at);
+        let name = rest.split('/').nth(1).unwrap_or_default();
+        let name = name.replace("~1", "/").replace("~0", "~");
+        let siblings = inputs.pointer(parent).and_then(Value::as_object);
+        let mut siblings = siblings.into_iter().flat_map(|fields| fields.keys());
+        let wanted = folded(&name);
+        siblings.any(|other| *other != name && folded(other) == wanted)
+    })
+}
+
 /// The inputs that the action makes visible. A value that is unknown, too long or of another type is absent.
-fn visible(action: &ActionDefinition, inputs: &Value) -> VisibleInputs {
+fn visible(
+    action: &ActionDefinition,
+    inputs: &Value,
+    is_clear: impl Fn(&String) -> bool,
+) -> VisibleInputs {
     let value = |pointer| match inputs.pointer(pointer)? {
         Value::Bool(value) => Some(InputValue::Boolean(*value)),
         Value::Number(number) => number.as_i64().map(InputValue::Integer),
@@ -238,7 +265,10 @@ fn visible(action: &ActionDefinition, inputs: &Value) -> VisibleInputs {
         }
         Value::Null | Value::Array(_) | Value::Object(_) => None,
     };
-    let visible = action.visible.iter();
+    let visible = action
+        .visible
+        .iter()
+        .filter(|(_, pointer)| is_clear(pointer));
     visible
         .filter_map(|(name, pointer)| Some((name.clone(), value(pointer)?)))
         .collect()

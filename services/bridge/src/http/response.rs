@@ -144,6 +144,9 @@ fn decoded(bytes: &[u8], media_type: &str) -> Option<String> {
         None | Some("utf-8" | "utf8" | "us-ascii") => String::from_utf8(bytes.to_vec()).ok(),
         Some("iso-8859-1" | "latin1") => Some(latin1(bytes)),
         Some("utf-16") => text::decoded(bytes).ok().map(Into::into),
+        Some("utf-16le" | "utf-16be") if matches!(bytes, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]) => {
+            text::decoded(bytes).ok().map(Into::into)
+        }
         Some(_) => None,
     }
 }

@@ -46,11 +46,12 @@ pub fn may_handle_secrets(name: &str, action: &ActionDefinition) -> bool {
             .iter()
             .any(|it| it.fields.keys().any(is_secret))
     };
+    names_secret(name) || has_field(&action.input) || has_field(&action.output)
+}
+
+fn names_secret(name: &str) -> bool {
     let name = words(name);
-    has_any(&name, "token")
-        || has_any(&name, SECRET_FIELDS)
-        || has_field(&action.input)
-        || has_field(&action.output)
+    has_any(&name, "token") || has_any(&name, SECRET_FIELDS)
 }
 
 /// Adjusts the proposed effect, labels and amount of an action. `name` is any text that names the
@@ -63,6 +64,9 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
             || fields.any(|(name, schemas)| is_locator(name, schemas));
         if open_world || has_locator {
             action.labels.insert(OPEN_WORLD.to_owned());
+        }
+        if names_secret(name) {
+            action.labels.insert("secret".to_owned());
         }
         return;
     }

@@ -60,6 +60,9 @@ const FEED_RETRY: Duration = Duration::from_millis(250);
 /// calling would force a model to invent one.
 pub const CALL_ID: &str = "_callId";
 
+/// The beginning of the text of an intent that calls one action.
+pub const TEXT_PREFIX: &str = "An agent calls `";
+
 /// The channel of intents that come from agents.
 pub const CHANNEL: &str = "mcp";
 
@@ -435,7 +438,7 @@ impl Request {
 
 /// The text of the intent that calls an action.
 pub fn text_of(action: &ActionSummary) -> String {
-    format!("An agent calls `{}`.", action.uses)
+    format!("{TEXT_PREFIX}{}`.", action.uses)
 }
 
 /// The idempotency key of a request with a [`CALL_ID`]. The control plane keeps the keys of each caller apart.

@@ -32,7 +32,7 @@ pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
 
 async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let input = json!({
-        "actorId": api.principal, "statuses": [Status::Completed, Status::Failed],
+        "actorId": api.principal,
         "updatedFrom": record.updated_at, "limit": LATER_MAX,
     });
     let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;
@@ -40,6 +40,14 @@ async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
         .items
         .iter()
         .filter(|it| it.execution_id != record.execution_id && it.mode != Some(Mode::Observe));
+    // A single call has no effect before it ends, but an unfinished plan may have completed steps.
+    let later = later.filter(|it| {
+        let is_call = it
+            .text
+            .as_ref()
+            .is_some_and(|text| text.starts_with(call::TEXT_PREFIX));
+        it.status != Status::Rejected && (it.status.is_terminal() || !is_call)
+    });
     let mut texts: BTreeSet<_> = later.map(|it| it.text.clone()).collect();
     let mut cursor = None;
     while !texts.is_empty() {

@@ -193,10 +193,10 @@ impl Office {
     }
 
     /// Edits an action in the imported manifest. [`Self::upgrade`] installs the edit.
-    pub fn edit(&self, action: &str, field: &str, value: &str) {
+    pub fn edit(&self, action: &str, field: &str, value: impl Into<Value>) {
         let file = self.world.directory.path().join("office.skill.json");
         let mut manifest: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
-        manifest["metadata"]["actions"][action][field] = json!(value);
+        manifest["metadata"]["actions"][action][field] = value.into();
         fs::write(file, manifest.to_string()).unwrap();
     }
 
@@ -271,6 +271,11 @@ impl Office {
     pub fn approve(&self, execution: &str) {
         self.world
             .ask(&["execution", "approve", execution, "--yes"]);
+    }
+
+    /// Waits until lists reflect the current state of an execution.
+    pub fn wait_until_listed(&self, execution: &str) {
+        self.approval(execution);
     }
 
     /// The execution's entry in the list of pending approvals.

@@ -371,7 +371,7 @@ async fn a_replay_after_other_changes_is_no_success() {
             office.world.type_in(&["execution", "watch", &first]).code,
             0
         );
-        patient.call(between, json!({})).await;
+        office.wait_until_listed(id(&patient.call(between, json!({})).await));
         let again = patient.call("office__send", json!({})).await;
         assert_eq!(
             (id(&again), &execution(&again)["status"]),
@@ -381,6 +381,36 @@ async fn a_replay_after_other_changes_is_no_success() {
     }
     assert_eq!(office.calls().len(), 4);
     pending(&agent.call("office__send", json!({})).await);
+}
+
+#[tokio::test]
+async fn a_step_of_an_unfinished_plan_makes_a_replay_stale() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let first = pending(&agent.call("office__send", json!({})).await);
+    office.approve(&first);
+    assert_eq!(
+        office.world.type_in(&["execution", "watch", &first]).code,
+        0
+    );
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": {} },
+        { "id": "b", "uses": "office__send", "needs": ["a"], "with": {} },
+    ] });
+    let plan = pending(
+        &agent
+            .call(
+                "submit_plan",
+                json!({ "text": "Set and send", "plan": plan }),
+            )
+            .await,
+    );
+    agent
+        .wait_until_pending_with(&plan, "Step `b` waits for")
+        .await;
+    office.wait_until_listed(&plan);
+    let again = patient.call("office__send", json!({})).await;
+    assert_eq!(execution(&again)["status"], "stale", "{again}");
 }
 
 #[tokio::test]
@@ -587,10 +617,58 @@ async fn a_call_that_completed_after_its_cancellation_becomes_stale_too() {
     agent.cancel(1).await;
     office.slow_call.wait();
     office.world.type_in(&["execution", "watch", &first]);
-    patient.call("office__set", json!({})).await;
+    office.wait_until_listed(id(&patient.call("office__set", json!({})).await));
     let again = patient.call("office__send", json!({ "slow": true })).await;
     assert_eq!(
         (id(&again), &execution(&again)["status"]),
         (&*first, &json!("stale"))
     );
+}
+
+#[tokio::test]
+async fn an_old_version_is_not_repeated_if_the_current_one_forbids_that() {
+    let mut office = Office::open().await;
+    office.edit("send", "remembersKeys", true);
+    office.edit(
+        "send",
+        "retry",
+        json!({ "maxAttempts": 3, "backoffMs": 1, "backoffMsMax": 1 }),
+    );
+    office.upgrade();
+    office.edit("send", "remembersKeys", false);
+    office.edit(
+        "send",
+        "retry",
+        json!({ "maxAttempts": 1, "backoffMs": 1, "backoffMsMax": 1 }),
+    );
+    assert_eq!(office.import("3.0.0").code, 0);
+    office.restart_bridge().await;
+    let plan = json!({ "steps": [{ "id": "a", "uses": "office@2.0.0/send", "with": { "reply": "crash" } }] });
+    let arguments = json!({ "text": "Send it", "plan": plan });
+    let id = pending(&office.agent(0).await.call("submit_plan", arguments).await);
+    office.approve(&id);
+    let ended = office.patient_agent().await.wait_for(&id).await;
+    assert_eq!(
+        (&execution(&ended)["status"], office.calls().len()),
+        (&json!("unknown"), 1)
+    );
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_smaller_unit_of_an_amount_needs_a_reason() {
+    let office = Office::open().await;
+    office.edit(
+        "send",
+        "amount",
+        json!({ "decimal": "/amount", "currency": "/currency" }),
+    );
+    office.upgrade();
+    office.edit(
+        "send",
+        "amount",
+        json!({ "minor": "/amount", "currency": "/currency" }),
+    );
+    let lowered = office.import("3.0.0");
+    assert!(lowered.err.contains("a smaller unit"), "{}", lowered.err);
 }

@@ -164,6 +164,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later hide an input from policy if another field has almost the same name.
+    pub const fn distrust_similar_fields(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 2 and later stop a run once its execution has this many events.
     pub(crate) const fn events_max(self) -> u64 {
         if self.0 < 2 { u64::MAX } else { EVENTS_MAX }

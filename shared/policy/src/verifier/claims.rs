@@ -164,6 +164,10 @@ fn loses(before: &ActionDefinition, now: &ActionDefinition) -> Option<&'static s
     if now.effect < before.effect || now.risk < before.risk {
         return Some("a lower effect or risk");
     }
+    let was_major = before.amount.as_ref().and_then(|it| it.decimal.as_ref());
+    if was_major.is_some() && now.amount.as_ref().is_some_and(|it| it.minor.is_some()) {
+        return Some("a smaller unit for its amount");
+    }
     let mut cautions = CAUTIONS.iter();
     cautions
         .any(|caution| has(before, caution) && !has(now, caution))

@@ -382,3 +382,23 @@ fn the_same_plan_gives_the_same_bytes() {
         |steps: &[(&str, &str, Value)]| serde_json::to_vec(&facts("text", &plan(steps))).unwrap();
     assert_eq!(bytes(&steps), bytes(&shuffled));
 }
+
+#[test]
+fn a_field_with_almost_the_same_name_hides_the_amount() {
+    let amount = |with: Value| {
+        let plan = plan(&[("pay", "refunds/refund", with)]);
+        facts("Refund it", &plan)
+            .steps
+            .into_values()
+            .next()
+            .unwrap()
+            .amount
+    };
+    assert!(amount(json!({ "amount": { "minor": 5, "currency": "EUR", "minors": 9 } })).is_some());
+    for with in [
+        json!({ "amount": { "minor": 5, "currency": "EUR", "MINOR": 900 } }),
+        json!({ "amount": { "minor": 5, "currency": "EUR" }, "Amount": { "minor": 900 } }),
+    ] {
+        assert_eq!(amount(with), None);
+    }
+}
