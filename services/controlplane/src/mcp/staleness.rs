@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use contracts::{
+    ids::SkillKey,
     manifest::Effect,
     operations::execution::{ExecutionRecord, ListOutput, StepStatus, StepSummary},
     plan::{Mode, Status},
@@ -19,21 +20,29 @@ use crate::api::Api;
 /// The most later executions that are inspected.
 const LATER_MAX: u32 = 200;
 
-/// Returns whether the caller may have changed anything since the execution completed. Every skill counts, because
-/// two servers may work on the same files. Without the right to list executions, nothing is stale.
+/// Returns whether the caller may have changed something with one of the execution's skills since it completed.
+/// Other skills do not count, because an agent may use them in parallel. Without the right to list executions,
+/// nothing is stale.
 pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
     // A cancellation may have come too late to stop the call.
     let is_done =
         |step: &StepSummary| step.undoes.is_some() || step.status == StepStatus::Completed;
     let is_success = record.status == Status::Completed
         || (record.status == Status::Failed && record.steps.iter().flatten().all(is_done));
-    is_success && has_later_write(api, record).await == Some(true)
+    let steps = record.steps.iter().flatten().filter(|_| is_success);
+    let skills: BTreeSet<_> = steps.map(|step| &step.uses.key).collect();
+    for skill in skills {
+        if has_later_write(api, record, skill).await == Some(true) {
+            return true;
+        }
+    }
+    false
 }
 
-async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
+async fn has_later_write(api: &Api, record: &ExecutionRecord, skill: &SkillKey) -> Option<bool> {
     let input = json!({
-        "actorId": api.principal,
-        "updatedFrom": record.updated_at, "limit": LATER_MAX,
+        "actorId": api.principal, "skillKey": skill,
+        "createdFrom": record.updated_at, "limit": LATER_MAX,
     });
     let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;
     let later = listed
@@ -51,7 +60,9 @@ async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let mut texts: BTreeSet<_> = later.map(|it| it.text.clone()).collect();
     let mut cursor = None;
     while !texts.is_empty() {
-        let page = catalogue::page(api, None, cursor).await.ok()?;
+        let page = catalogue::page(api, Some(skill.clone()), cursor)
+            .await
+            .ok()?;
         for read in page.items.iter().filter(|it| it.effect == Effect::Read) {
             texts.remove(&Some(call::text_of(read)));
         }
