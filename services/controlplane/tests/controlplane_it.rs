@@ -13,6 +13,10 @@ mod agent;
 mod agent_calls;
 #[path = "controlplane_it/agent_listing.rs"]
 mod agent_listing;
+#[path = "controlplane_it/agent_plans.rs"]
+mod agent_plans;
+#[path = "controlplane_it/agent_versions.rs"]
+mod agent_versions;
 #[path = "controlplane_it/asking.rs"]
 mod asking;
 #[path = "controlplane_it/benching.rs"]

@@ -352,3 +352,23 @@ impl Agent {
         self.send(Method::DELETE, &Value::Null).await;
     }
 }
+
+pub fn execution(result: &Value) -> &Value {
+    &result["_meta"]["control-plane/execution"]
+}
+
+pub fn id(result: &Value) -> &str {
+    execution(result)["id"].as_str().unwrap()
+}
+
+/// The id of a call that is pending.
+#[track_caller]
+pub fn pending(result: &Value) -> String {
+    assert_eq!(execution(result)["status"], "pending", "{result}");
+    id(result).to_owned()
+}
+
+#[track_caller]
+pub fn contains(block: &Value, part: &str) {
+    assert!(block["text"].as_str().unwrap().contains(part), "{block}");
+}

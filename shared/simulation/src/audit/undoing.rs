@@ -36,7 +36,7 @@ impl Execution {
         self.stop.is_some() && is_at_rest && self.to_undo() == Some(undone)
     }
 
-    /// Returns whether nobody knows if there is something for the step to undo, or if that was corrected.
+    /// Returns whether the step to compensate has an unknown outcome or corrected inputs.
     pub(super) fn undoes_in_doubt(&self, step: &Step) -> bool {
         let undone = step.undoes.as_ref().and_then(|id| self.steps.get(id));
         undone.is_some_and(|undone| !undone.may_be_done.is_empty() || undone.corrected.is_some())

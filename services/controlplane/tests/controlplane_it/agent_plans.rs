@@ -1,0 +1,146 @@
+//! Plans through `/mcp`: lists, partial results and compensation.
+
+use serde_json::{Value, json};
+
+use crate::agent::{Office, contains, execution, id, pending};
+
+#[tokio::test]
+async fn a_plan_may_be_a_string_that_names_tools_and_runs_again_once_collected() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": {} },
+        { "id": "b", "uses": "office/set", "with": { "seen": { "$from": "/steps/a/output/text" } } },
+    ] });
+    let arguments = json!({ "text": "Set it twice", "plan": plan.to_string(), "_callId": null });
+    for expected in ["call 2", "call 4"] {
+        let result = agent.call("submit_plan", arguments.clone()).await;
+        assert_eq!(
+            result["structuredContent"]["outputs"]["b"]["text"], expected,
+            "{result}"
+        );
+    }
+    let invalid = agent.wait_for("latest").await;
+    assert_eq!(invalid["isError"], true);
+    contains(&invalid["content"][0], "invalid execution id `latest`");
+}
+
+#[tokio::test]
+async fn a_plan_that_ends_early_reports_its_completed_steps() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "forEach": [1, 2], "with": { "n": { "$item": "" } } },
+        { "id": "b", "uses": "office__send", "needs": ["a"], "with": {} },
+    ] });
+    let id = pending(
+        &agent
+            .call(
+                "submit_plan",
+                json!({ "text": "Set and send", "plan": plan }),
+            )
+            .await,
+    );
+    let cancelled = patient
+        .call("cancel_execution", json!({ "executionId": id }))
+        .await;
+    let fetched = patient
+        .call("get_execution", json!({ "executionId": id }))
+        .await;
+    for result in [cancelled, fetched] {
+        assert_eq!(execution(&result)["status"], "failed");
+        contains(
+            &result["content"][0],
+            "Completed and not undone: `a-0`, `a-1`.",
+        );
+        contains(&result["content"][1], r#"{"text":"call 2"}"#);
+    }
+    assert_eq!(office.calls().len(), 2);
+}
+
+#[tokio::test]
+async fn the_compensation_of_a_corrected_call_requires_approval() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let failure = json!({ "reply": { "content": [], "isError": true } });
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__send", "with": { "n": 100 },
+          "compensate": { "uses": "office__set", "with": { "n": -100 } } },
+        { "id": "b", "uses": "office__get", "needs": ["a"], "with": failure },
+    ] });
+    let id = pending(
+        &agent
+            .call("submit_plan", json!({ "text": "Add 100", "plan": plan }))
+            .await,
+    );
+    let correct = |step, inputs| {
+        office.world.ask(&[
+            "execution",
+            "correct",
+            &id,
+            step,
+            "--inputs",
+            inputs,
+            "--reason",
+            "only 10",
+        ]);
+    };
+    correct("a", r#"{"n": 10}"#);
+    agent.wait_until_pending_with(&id, "waits for").await;
+    office.approve(&id);
+    agent
+        .wait_until_pending_with(&id, "check that this step still reverses it")
+        .await;
+    correct("a-undo", r#"{"n": -10}"#);
+    agent.wait_until_pending_with(&id, "waits for").await;
+    office.approve(&id);
+    contains(
+        &patient.wait_for(&id).await["content"][0],
+        "It has undone `a`.",
+    );
+    assert_eq!(
+        office.calls(),
+        [json!({ "n": 10 }), failure, json!({ "n": -10 })]
+    );
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_unknown_outcome_can_be_recorded_after_compensation() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": {}, "compensate": { "uses": "office__set", "with": {} } },
+        { "id": "b", "uses": "office__set", "needs": ["a"], "with": { "n": 1 } },
+        { "id": "c", "uses": "office__set", "needs": ["b"], "with": { "reply": "crash" } },
+    ] });
+    let submit = || agent.call("submit_plan", json!({ "text": "Set it", "plan": plan }));
+    let unknown = submit().await;
+    contains(&unknown["content"][0], "submit only the missing steps");
+    let kept = agent
+        .call("cancel_execution", json!({ "executionId": id(&unknown) }))
+        .await;
+    assert_eq!(kept["isError"], true);
+
+    let words = [
+        "execution",
+        "resolve",
+        id(&unknown),
+        "c",
+        "--not-done",
+        "--reason",
+        "not in the log",
+    ];
+    let resolved = office.world.ask(&words);
+    assert_eq!(
+        (&resolved["status"], &resolved["runId"]),
+        (&json!("failed"), &Value::Null)
+    );
+    let settled = submit().await;
+    assert_eq!(
+        (id(&settled), &execution(&settled)["status"]),
+        (id(&unknown), &json!("failed"))
+    );
+    assert_eq!(office.calls().len(), 4);
+    office.replays_without_differences();
+}

@@ -1,0 +1,165 @@
+//! Tool calls and policies across imports and versions of a skill.
+
+use contracts::canonical::Digest;
+use futures::future::join_all;
+use serde_json::json;
+
+use crate::agent::{Office, execution, pending};
+
+#[tokio::test]
+async fn an_upgrade_repeats_no_call() {
+    let office = Office::open().await;
+    let agent = office.agent(0).await;
+
+    // Release 77b665e stored a call with a key in this form.
+    let draft = json!({ "steps": [{ "id": "call", "uses": "office@1.0.0/send", "with": {} }] });
+    let key = Digest::of_json(&json!({ "draft": draft, "callId": "old" })).unwrap();
+    let (draft, key) = (draft.to_string(), format!("mcp-{key}"));
+    let text = "An agent calls `office/send`.";
+    let old = office
+        .world
+        .submit(&[text, "--draft", &draft, "--channel", "mcp", "--key", &key]);
+    assert_eq!(
+        pending(
+            &agent
+                .call("office__send", json!({ "_callId": "old" }))
+                .await
+        ),
+        old
+    );
+
+    let calls = [json!({}), json!({ "_callId": "new" })];
+    let all = async || {
+        let results = join_all(
+            calls
+                .iter()
+                .map(|it| agent.call("office__send", it.clone())),
+        )
+        .await;
+        results.iter().map(pending).collect::<Vec<_>>()
+    };
+    let before = all().await;
+    office.upgrade();
+    assert_eq!(all().await, before);
+}
+
+#[tokio::test]
+async fn a_raised_effect_applies_to_old_versions_and_to_lost_responses() {
+    let mut office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    office.edit("get", "effect", "external");
+    office.upgrade();
+
+    // The running bridge has only the old version, so the call waits for a restart.
+    let crash = pending(&agent.call("office__get", json!({ "reply": "crash" })).await);
+    office.approve(&crash);
+    agent
+        .wait_until_pending_with(&crash, "does not serve `office@2.0.0`")
+        .await;
+    office.restart_bridge().await;
+    let lost = patient.wait_for(&crash).await;
+    assert_eq!(execution(&lost)["status"], "unknown", "{lost}");
+
+    let plan = json!({ "steps": [{ "id": "a", "uses": "office@1.0.0/get", "with": {} }] });
+    let pinned = agent
+        .call("submit_plan", json!({ "text": "Read it", "plan": plan }))
+        .await;
+    assert!(execution(&pinned)["approvalUrl"].is_string(), "{pinned}");
+    assert_eq!(office.calls().len(), 1);
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_import_enables_no_disabled_version() {
+    let office = Office::open().await;
+    office.upgrade();
+    office.world.ask(&["skill", "disable", "office"]);
+    let again = office.import("2.0.0");
+    assert_eq!(again.code, 1, "{}", again.out);
+    assert!(
+        again.err.contains("`office@2.0.0` is disabled"),
+        "{}",
+        again.err
+    );
+}
+
+#[tokio::test]
+async fn a_rejected_import_leaves_the_bridge_file_unchanged() {
+    let office = Office::open().await;
+    let file = || std::fs::read(office.world.directory.path().join("office.bridge.json")).unwrap();
+    let before = file();
+    office.edit("send", "effect", "read");
+    let lowered = office.import("2.0.0");
+    assert!(lowered.err.contains("a lower effect"), "{}", lowered.err);
+    assert_eq!(file(), before);
+}
+
+#[tokio::test]
+async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
+    let office = Office::open().await;
+    let directory = office.world.directory.path().join("bundle");
+    let path = directory.to_str().unwrap();
+    office.world.ask(&["policy", "default", "--write", path]);
+    let forbid = |id, action| {
+        format!(r#"@id("{id}") forbid (principal, action, resource == SkillAction::"{action}");"#)
+    };
+    let policies = forbid("right", "office/set") + &forbid("wrong", "office-part2/send");
+    std::fs::write(directory.join("own.cedar"), policies).unwrap();
+    let printed = office.world.type_in(&["policy", "activate", path]);
+    let printed = printed.out + &printed.err;
+    assert!(
+        printed.contains(
+            "`wrong` names `office-part2/send`, which is not installed: did you mean `office/send`?"
+        ),
+        "{printed}"
+    );
+    assert!(!printed.contains("`right`"), "{printed}");
+}
+
+#[tokio::test]
+async fn an_old_version_is_not_repeated_if_the_current_one_forbids_that() {
+    let mut office = Office::open().await;
+    office.edit("send", "remembersKeys", true);
+    office.edit(
+        "send",
+        "retry",
+        json!({ "maxAttempts": 3, "backoffMs": 1, "backoffMsMax": 1 }),
+    );
+    office.upgrade();
+    office.edit("send", "remembersKeys", false);
+    office.edit(
+        "send",
+        "retry",
+        json!({ "maxAttempts": 1, "backoffMs": 1, "backoffMsMax": 1 }),
+    );
+    assert_eq!(office.import("3.0.0").code, 0);
+    office.restart_bridge().await;
+    let plan = json!({ "steps": [{ "id": "a", "uses": "office@2.0.0/send", "with": { "reply": "crash" } }] });
+    let arguments = json!({ "text": "Send it", "plan": plan });
+    let id = pending(&office.agent(0).await.call("submit_plan", arguments).await);
+    office.approve(&id);
+    let ended = office.patient_agent().await.wait_for(&id).await;
+    assert_eq!(
+        (&execution(&ended)["status"], office.calls().len()),
+        (&json!("unknown"), 1)
+    );
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_smaller_unit_of_an_amount_needs_a_reason() {
+    let office = Office::open().await;
+    office.edit(
+        "send",
+        "amount",
+        json!({ "decimal": "/amount", "currency": "/currency" }),
+    );
+    office.upgrade();
+    office.edit(
+        "send",
+        "amount",
+        json!({ "minor": "/amount", "currency": "/currency" }),
+    );
+    let lowered = office.import("3.0.0");
+    assert!(lowered.err.contains("a smaller unit"), "{}", lowered.err);
+}
