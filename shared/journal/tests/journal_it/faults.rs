@@ -21,7 +21,8 @@ use crate::{
 /// machine from other tests.
 const BETWEEN: Duration = Duration::from_millis(50);
 
-/// Asks until the condition holds. The broker itself needs time to notice some faults.
+/// Checks until the condition holds. The broker needs time to notice some faults, and a check reports a broker
+/// that responds late as down, so no single check is conclusive.
 async fn until(journal: &dyn Journal, is_so: impl Fn(Option<Fault>) -> bool) {
     let asking = async {
         while !is_so(journal.fault().await) {
@@ -35,7 +36,7 @@ async fn until(journal: &dyn Journal, is_so: impl Fn(Option<Fault>) -> bool) {
 async fn a_log_that_can_be_worked_with_has_no_fault() {
     for world in [World::one_server(4).await, World::three_servers(2).await] {
         let journal = world.journal().await;
-        assert_eq!(journal.fault().await, None);
+        until(&*journal, |fault| fault.is_none()).await;
         // The check stores no messages.
         for stream in journal.streams() {
             assert_eq!(journal.last_sequence(stream).await.unwrap(), 0);
@@ -66,7 +67,7 @@ async fn a_cluster_of_three_that_lost_two() {
     let World::Three { mut cluster, .. } = world else {
         panic!("three servers were asked for");
     };
-    assert_eq!(journal.fault().await, None);
+    until(&*journal, |fault| fault.is_none()).await;
     for server in &cluster.servers[1..] {
         server.kill9().await;
     }
@@ -85,17 +86,17 @@ async fn a_store_that_is_full() {
     let server = NatsServer::start(options).await;
     make_streams(&server.url(), 1, 1).await;
     let journal = connect(&server.url(), count(1)).await;
-    assert_eq!(journal.fault().await, None);
+    until(&*journal, |fault| fault.is_none()).await;
     let mut number = 0_u32;
     // Storing an object is retried for a while when the disk is full, but the fault is reported at once.
-    while journal.fault().await.is_none() {
+    while journal.fault().await != Some(Fault::Full(StreamId::Log(0))) {
+        assert!(number < 100, "the store does not fill up");
         number += 1;
         let mut bytes = vec![0; 8 * 1024 * 1024];
         bytes[..4].copy_from_slice(&number.to_be_bytes());
         let putting = journal.put_object(Bytes::from(bytes));
         let _ = tokio::time::timeout(Duration::from_secs(2), putting).await;
     }
-    assert_eq!(journal.fault().await, Some(Fault::Full(StreamId::Log(0))));
 }
 
 #[tokio::test]
@@ -111,7 +112,7 @@ async fn a_consumer_that_is_gone_and_cannot_be_made_again() {
     let journal = connect(&server.url(), count(1)).await;
     let spec = ConsumerSpec::inbox(Service::Intake, workspace("acme"));
     let consuming = journal.consume(spec).await.unwrap();
-    assert_eq!(journal.fault().await, None);
+    until(&*journal, |fault| fault.is_none()).await;
     let jetstream = async_nats::jetstream::new(server.client().await);
     jetstream.delete_stream(INBOX).await.unwrap();
     until(&*journal, |fault| fault == Some(Fault::Unheard)).await;
@@ -131,6 +132,6 @@ async fn a_stream_that_is_gone() {
         ("CONTROL_PLANE_01", Some(StreamId::Log(1))),
     ] {
         jetstream.delete_stream(name).await.unwrap();
-        assert_eq!(journal.fault().await, Some(Fault::Down(stream)));
+        until(&*journal, |fault| fault == Some(Fault::Down(stream))).await;
     }
 }
