@@ -43,6 +43,8 @@ pub struct SecretVariable {
 pub enum SecretError {
     #[error("cannot read the secret file `{file}`: {error}")]
     File { file: PathBuf, error: io::Error },
+    #[error("the secret file `{0}` is empty")]
+    Empty(PathBuf),
     #[error("the environment variable `{0}` is not set: set it to the secret")]
     Variable(String),
 }
@@ -86,5 +88,23 @@ pub fn read(file: &Path) -> Result<String, SecretError> {
         error,
     })?;
     let text = text.trim_start_matches(BYTE_ORDER_MARK);
-    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
+    match text.trim_end_matches(['\r', '\n']) {
+        // A file is empty for a moment while it is rewritten.
+        "" => Err(SecretError::Empty(file.to_owned())),
+        secret => Ok(secret.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_file_is_not_a_secret() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "\u{feff}\r\n").unwrap();
+        assert!(matches!(read(file.path()), Err(SecretError::Empty(_))));
+        fs::write(&file, "\u{feff}key\r\n").unwrap();
+        assert_eq!(read(file.path()).unwrap(), "key");
+    }
 }

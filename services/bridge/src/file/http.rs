@@ -106,6 +106,9 @@ pub struct BodyFormat {
     /// The fields of a multipart body that are files.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub files: BTreeSet<String>,
+    /// The fields of a form or multipart body that accept any JSON value. An array is sent to them as one value.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub untyped: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

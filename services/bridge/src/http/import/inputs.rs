@@ -152,54 +152,59 @@ impl<'a> Builder<'a, '_> {
         }
         content.sort_by_key(|(name, schema, _)| media_of(name, *schema).0);
         let mut schemas = Vec::new();
-        let mut sources = Vec::new();
         for (name, schema, encodings) in content {
             let (media, media_type) = media_of(name, schema);
             let fields = schema.map(schemas::fields).unwrap_or_default();
-            let files = fields.iter().filter(|_| media.is_multipart());
-            let files = files.filter(|(_, field)| schemas::is_file(**field));
-            let files: BTreeSet<String> = files.map(|(name, _)| (*name).to_owned()).collect();
-            // Formats that carry the same data are redundant.
-            let source = (
-                schema.map(|it| it.value),
-                files.clone(),
-                (media == Media::Raw).then_some(name),
-            );
-            if sources.contains(&source) || schema.is_some_and(|it| is_empty_form(media, it)) {
+            let names = |is_so: fn(Node<'_>) -> bool| -> BTreeSet<String> {
+                let fields = fields.iter().filter(|(_, field)| is_so(**field));
+                fields.map(|(name, _)| (*name).to_owned()).collect()
+            };
+            let mut format = BodyFormat {
+                media_type: media_type.to_owned(),
+                ..BodyFormat::default()
+            };
+            if media.is_multipart() {
+                format.files = names(schemas::is_file);
+            }
+            if media.is_multipart() || media == Media::Form {
+                format.untyped = names(schemas::is_untyped);
+            }
+            let is_repeated = self
+                .inputs
+                .bodies
+                .iter()
+                .any(|it| it.media_type == media_type);
+            if is_repeated || schema.is_some_and(|it| is_empty_form(media, it)) {
                 continue;
             }
-            sources.push(source);
-            schemas.push(match media {
+            let translated = match media {
                 Media::Raw => schemas::file(Some(&format!("The content, as `{name}`."))),
                 _ if schema.is_none() && media != Media::Json => json!({ "type": "object" }),
                 Media::Json | Media::Form | Media::FormData | Media::OtherMultipart => {
-                    self.schema(schema, !files.is_empty())?
+                    self.schema(schema, !format.files.is_empty())?
                 }
-            });
-            let mut format = BodyFormat {
-                media_type: media_type.to_owned(),
-                encoding: BTreeMap::new(),
-                files,
             };
+            if !schemas.contains(&translated) {
+                schemas.push(translated);
+            }
             let encodings = encodings.into_iter().flat_map(Node::fields);
             for (field, node) in encodings.filter(|_| media != Media::Json) {
                 format.encoding.insert(field.to_owned(), encoding(node)?);
             }
             self.inputs.bodies.push(format);
         }
+        if self.inputs.bodies.len() > 1 {
+            let names = self.inputs.bodies.iter().map(|it| &it.media_type);
+            let choice = json!({
+                "description": "The format of `body`. Default: the first, unless `body` has files.",
+                "enum": names.collect::<Vec<_>>(),
+            });
+            self.properties.insert(MEDIA_TYPE.to_owned(), choice);
+        }
         let schema = match schemas.as_slice() {
             [] => return Ok(()),
             [schema] => schema.clone(),
-            _ => {
-                let names = self.inputs.bodies.iter().map(|it| &it.media_type);
-                let choice = json!({
-                    "description": "The format of `body`. Default: the first, unless `body` has files.",
-                    "enum": names.collect::<Vec<_>>(),
-                });
-                self.properties.insert(MEDIA_TYPE.to_owned(), choice);
-                schemas.dedup();
-                json!({ "anyOf": schemas })
-            }
+            _ => json!({ "anyOf": schemas }),
         };
         self.set_body(described(schema, body), body.is("required"));
         Ok(())

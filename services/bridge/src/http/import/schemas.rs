@@ -336,6 +336,15 @@ pub fn is_file(schema: Node<'_>) -> bool {
     all.any(is_binary)
 }
 
+/// Whether a schema declares no type, and so accepts any JSON value.
+pub fn is_untyped(schema: Node<'_>) -> bool {
+    let is_typed = |part: &Node<'_>| {
+        let keywords = ["type", "items", "prefixItems", "format"];
+        keywords.into_iter().any(|it| part.get(it).is_some())
+    };
+    !composed(schema).iter().any(is_typed)
+}
+
 fn is_binary(schema: Node<'_>) -> bool {
     let encoding = schema.text("contentEncoding");
     let is_scalar = schema.text("type").is_none_or(|kind| kind == "string");

@@ -9,7 +9,7 @@ use super::{
     style::{self, Escape},
 };
 use crate::{
-    file::{BodyFormat, Encoding},
+    file::{BodyFormat, Encoding, Style},
     http::media::{self, Media},
 };
 
@@ -46,6 +46,9 @@ pub fn encode(
             .or(formats.first()),
     };
     let media_type = format.map_or(media::JSON, |format| &format.media_type);
+    if let Some(format) = format {
+        check_nothing_is_lost(formats, format, body)?;
+    }
     let content = |text: String| Content {
         media_type: media_type.to_owned(),
         bytes: text.into_bytes(),
@@ -64,12 +67,49 @@ pub fn encode(
     }
 }
 
+/// Forms have no notation for `null` or an empty list, and omit them. If the operation also accepts JSON, where
+/// these values clear a field, omitting them would change the meaning of the request.
+fn check_nothing_is_lost(
+    formats: &[BodyFormat],
+    format: &BodyFormat,
+    body: &Value,
+) -> Result<(), String> {
+    let media = |format: &BodyFormat| Media::of(&format.media_type);
+    let is_form = media(format) == Media::Form || media(format).is_multipart();
+    if !is_form || formats.iter().all(|it| media(it) != Media::Json) {
+        return Ok(());
+    }
+    for (name, value) in body.as_object().into_iter().flatten() {
+        let is_deep = |it: &Encoding| it.style == Some(Style::DeepObject);
+        let keeps_array = is_whole(format, name) || format.encoding.get(name).is_some_and(is_deep);
+        let lost = match value.as_array().filter(|_| !keeps_array) {
+            Some(items) if items.is_empty() => "an empty list",
+            Some(items) if items.contains(&Value::Null) => "a list with `null`",
+            None if value.is_null() => "`null`",
+            Some(_) | None => continue,
+        };
+        return Err(format!(
+            "`body.{name}` is {lost}, which `{}` cannot express: omit the field, or send it in a separate call \
+             as JSON",
+            format.media_type
+        ));
+    }
+    Ok(())
+}
+
+/// Whether an array in this field is sent as one JSON value, instead of one value for each item.
+fn is_whole(format: &BodyFormat, name: &str) -> bool {
+    let encoding = format.encoding.get(name);
+    let is_untyped = format.untyped.contains(name) && !encoding.is_some_and(has_style);
+    !format.files.contains(name) && (is_untyped || encoding.is_some_and(is_json))
+}
+
 fn form(format: &BodyFormat, fields: &Map<String, Value>) -> String {
     let default = Encoding::default();
     let pairs = fields.iter().flat_map(|(name, value)| {
         let encoding = format.encoding.get(name).unwrap_or(&default);
         let escape = Escape::for_query(encoding);
-        if is_json(encoding) || (value.is_object() && !has_style(encoding)) {
+        if is_whole(format, name) || (value.is_object() && !has_style(encoding)) {
             let json = (!value.is_null()).then(|| style::text(value));
             style::pairs(name, &json.into(), &default, escape)
         } else {
@@ -127,7 +167,7 @@ fn field_parts(format: &BodyFormat, name: &str, value: &Value) -> Result<Vec<Par
         return Ok(pairs.map(part).collect());
     }
     let items = match value.as_array() {
-        Some(items) if is_file || !is_json(encoding) => items.as_slice(),
+        Some(items) if !is_whole(format, name) => items.as_slice(),
         Some(_) | None => std::slice::from_ref(value),
     };
     let part = |item: &Value| {

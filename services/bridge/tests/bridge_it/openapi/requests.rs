@@ -152,6 +152,61 @@ async fn a_body_with_files_is_sent_as_multipart() {
     );
 }
 
+/// An operation that accepts one schema in three formats.
+fn with_three_formats() -> Value {
+    let content = json!({ "schema": { "type": "object", "properties": {
+        "extra": { "nullable": true }, "tags": { "type": "array" }, "note": { "type": "string", "nullable": true },
+    } } });
+    let mut document = with_body("application/json", &content);
+    let formats = &mut document["paths"]["/things"]["post"]["requestBody"]["content"];
+    formats["application/x-www-form-urlencoded"] = content.clone();
+    formats["multipart/form-data"] = content;
+    document
+}
+
+#[tokio::test]
+async fn an_array_in_an_untyped_form_field_is_one_value() {
+    let api = Attached::new(&with_three_formats()).await;
+    let body = json!({ "extra": [1, null], "tags": [3, 4] });
+    let sent = async |format: &str| {
+        let sent = api.sent(json!({ "body": body, "bodyMediaType": format }));
+        String::from_utf8(sent.await.body.to_vec()).unwrap()
+    };
+    assert_eq!(
+        sent("application/x-www-form-urlencoded").await,
+        "extra=%5B1%2Cnull%5D&tags=3&tags=4"
+    );
+    let parts = sent("multipart/form-data").await;
+    let values = parts
+        .split("\r\n\r\n")
+        .skip(1)
+        .flat_map(|it| it.lines().next());
+    assert_eq!(values.collect::<Vec<_>>(), ["[1,null]", "3", "4"]);
+}
+
+#[tokio::test]
+async fn a_form_rejects_values_that_only_the_json_format_can_express() {
+    let api = Attached::new(&with_three_formats()).await;
+    for body in [
+        json!({ "tags": [] }),
+        json!({ "tags": [1, null] }),
+        json!({ "note": null }),
+    ] {
+        assert_eq!(
+            api.sent(json!({ "body": body })).await.body,
+            body.to_string()
+        );
+        for format in ["application/x-www-form-urlencoded", "multipart/form-data"] {
+            let inputs = json!({ "body": body, "bodyMediaType": format });
+            let Reply::Error(failure) = api.call("run", inputs).await.reply else {
+                panic!("{body} was sent as {format}");
+            };
+            assert_eq!(failure.code, "INVALID_INPUT");
+        }
+    }
+    assert!(api.recorded.lock().unwrap().is_empty());
+}
+
 #[tokio::test]
 async fn a_body_has_its_declared_media_type() {
     for (media_type, body, bytes) in [
