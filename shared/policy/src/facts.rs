@@ -190,7 +190,6 @@ fn step_facts(
         |pointer: &String| !(rules.distrust_similar_fields() && has_lookalike(inputs, pointer));
     let mut visible_inputs = visible(current, inputs, is_clear);
     visible_inputs.extend(visible(action, inputs, is_clear));
-    // The unit may have changed, so the larger reading counts.
     let readings = [&current.amount, &action.amount]
         .into_iter()
         .flatten()
@@ -201,8 +200,7 @@ fn step_facts(
                 .all(is_clear)
         })
         .map(stated);
-    let reading = readings.max_by_key(|it| it.amount.as_ref().map(|amount| amount.minor));
-    let Stated { amount, unread } = reading.unwrap_or_default();
+    let Stated { amount, unread } = readings.reduce(stricter).unwrap_or_default();
     let sightings = signals::in_inputs(inputs, &step.with);
     Ok(StepFacts {
         uses: step.uses.clone(),
@@ -222,6 +220,17 @@ fn step_facts(
         time: None,
         limits: BTreeMap::new(),
     })
+}
+
+/// Combines the amounts that two versions of an action read from the same inputs. The larger one counts,
+/// because the unit may have changed. If their currencies differ, the amount is unknown.
+fn stricter(current: Stated, pinned: Stated) -> Stated {
+    match (&current.amount, &pinned.amount) {
+        (Some(new), Some(old)) if new.currency != old.currency => Stated::default(),
+        (Some(new), Some(old)) if new.minor > old.minor => current,
+        (Some(_), None) => current,
+        (Some(_), Some(_)) | (None, _) => pinned,
+    }
 }
 
 /// Removes the visible inputs that policies did not see under these rules: integers beyond ±2⁵³

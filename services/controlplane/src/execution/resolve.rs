@@ -18,8 +18,8 @@ pub struct Args {
     step: StepId,
     #[command(flatten)]
     what: What,
-    /// With `--done`, what the step would have brought: a file, `-` for standard input, or the JSON itself;
-    /// `{}` where it is left out
+    /// With `--done`, the step's output: a file, `-` for standard input, or JSON (default: `{}`). It must match
+    /// the action's output schema, such as `{"status": 200, "headers": {}, "body": null}` for an HTTP operation
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
     output: Option<String>,
     /// How you know, for the record

@@ -245,7 +245,7 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
     // The tool may have run in the meantime, so the caller gets the real result.
     request.collect(&output).await;
     Response::by_id(&output, &request.console_url)
-        .tool_result()
+        .cancel_result()
         .map(Into::into)
 }
 

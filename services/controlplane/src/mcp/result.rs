@@ -3,12 +3,13 @@
 use bridge::mcp::native::NativeResult;
 use contracts::{
     canonical::decimal,
+    events::{executor::FailureCode, intake::Resolution},
     operations::{
-        execution::{Corrected, GetOutput, StepStatus, StepSummary},
+        execution::{Corrected, GetOutput, Resolved, StepStatus, StepSummary},
         explanation::{Explained, Standing},
         trace::StepValues,
     },
-    plan::{Finding, Status},
+    plan::{Finding, Mode, Status},
 };
 use rmcp::{
     ErrorData,
@@ -116,13 +117,33 @@ impl<'a> Response<'a> {
             Replay::No | Replay::Yes => {}
         }
         let steps = self.output.execution.steps.iter().flatten();
-        for corrected in steps
-            .filter(|_| is_ended)
-            .filter_map(|step| self.correction(step))
-        {
-            result.content.push(ContentBlock::text(corrected));
-        }
+        let notes = steps.filter(|_| is_ended);
+        let notes = notes.flat_map(|step| [self.correction(step), resolution(step)]);
+        result
+            .content
+            .extend(notes.flatten().map(ContentBlock::text));
         Ok(self.with_meta(result))
+    }
+
+    /// The result of a request to cancel. It is a success only if the execution has ended without any effect.
+    pub fn cancel_result(&self) -> Result<CallToolResult, ErrorData> {
+        let record = &self.output.execution;
+        let is_cancelled = record
+            .failure
+            .as_ref()
+            .is_some_and(|it| it.code == FailureCode::Cancelled.as_str());
+        let has_run = |step: &StepSummary| {
+            step.may_have_been_done.is_some()
+                || matches!(step.status, StepStatus::Completed | StepStatus::Compensated)
+        };
+        if is_cancelled && !record.steps.iter().flatten().any(has_run) {
+            let text = format!(
+                "Execution {} is cancelled. Nothing was done.",
+                record.execution_id
+            );
+            return Ok(self.with_meta(CallToolResult::success(vec![ContentBlock::text(text)])));
+        }
+        self.tool_result()
     }
 
     fn with_meta(&self, mut result: CallToolResult) -> CallToolResult {
@@ -237,6 +258,17 @@ impl<'a> Response<'a> {
     }
 }
 
+/// Without this note, the model would take an operator's statement for the tool's response.
+fn resolution(step: &StepSummary) -> Option<String> {
+    let resolved = step.resolved.as_ref();
+    let Resolved { by, reason, .. } = resolved.filter(|it| it.resolution == Resolution::Done)?;
+    Some(format!(
+        "Note from the control plane: `{by}` confirmed that step `{}` took effect. Its output comes from them, \
+         not from the tool. Reason: {reason}",
+        step.id
+    ))
+}
+
 /// Returns whether an effect may have happened without any response from the tool. A tool that reported an
 /// error has responded: its caller knows as much as after a direct call.
 pub fn is_unknown(output: &GetOutput) -> bool {
@@ -280,7 +312,16 @@ fn summary(output: &GetOutput) -> Value {
     let outputs = output.values.iter().flatten();
     let outputs = outputs.filter_map(|it| Some((it.step_id.to_string(), it.output.clone()?)));
     let steps = record.steps.iter().flatten();
-    let steps = steps.map(|step| (step.id.to_string(), json!(step.status)));
+    // No step of a preview runs, so its verdict is more useful than its status.
+    let is_preview = record.mode == Some(Mode::Observe);
+    let state = |step: &StepSummary| {
+        if is_preview {
+            json!(step.verdict)
+        } else {
+            json!(step.status)
+        }
+    };
+    let steps = steps.map(|step| (step.id.to_string(), state(step)));
     json!({
         "executionId": record.execution_id,
         "status": record.status,

@@ -144,3 +144,79 @@ async fn an_unknown_outcome_can_be_recorded_after_compensation() {
     assert_eq!(office.calls().len(), 4);
     office.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_preview_reports_the_verdict_of_each_step() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__get", "with": {} },
+        { "id": "b", "uses": "office__send", "with": {} },
+    ] });
+    let preview = agent
+        .call(
+            "preview_plan",
+            json!({ "text": "Read and send", "plan": plan }),
+        )
+        .await;
+    assert_eq!(
+        preview["structuredContent"]["steps"],
+        json!({ "a": "autonomous", "b": "assist" })
+    );
+}
+
+#[tokio::test]
+async fn cancelling_a_pending_call_succeeds() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let id = pending(&agent.call("office__send", json!({})).await);
+    let cancelled = patient
+        .call("cancel_execution", json!({ "executionId": id }))
+        .await;
+    assert_eq!(cancelled["isError"], false, "{cancelled}");
+    contains(&cancelled["content"][0], "Nothing was done.");
+    assert!(office.calls().is_empty());
+}
+
+#[tokio::test]
+async fn the_approver_of_a_compensation_sees_the_error_of_the_tool() {
+    let office = Office::open().await;
+    let agent = office.agent(0).await;
+    let failure =
+        json!({ "content": [{ "type": "text", "text": "no such file" }], "isError": true });
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": { "reply": failure },
+          "compensate": { "uses": "office__set", "with": {} } },
+    ] });
+    let id = pending(
+        &agent
+            .call("submit_plan", json!({ "text": "Move it", "plan": plan }))
+            .await,
+    );
+    agent.wait_until_pending_with(&id, "waits for").await;
+    let approval = office.approval(&id);
+    assert!(approval.to_string().contains("no such file"), "{approval}");
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn an_output_from_an_operator_is_marked() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let unknown = agent.call("office__set", json!({ "reply": "crash" })).await;
+    let done = [
+        "--done",
+        "--output",
+        r#"{"text": "ok"}"#,
+        "--reason",
+        "it is in the log",
+    ];
+    office
+        .world
+        .ask(&[&["execution", "resolve", id(&unknown), "call"], &done[..]].concat());
+    let result = agent.wait_for(id(&unknown)).await;
+    contains(
+        &result["content"][1],
+        "not from the tool. Reason: it is in the log",
+    );
+}

@@ -163,3 +163,30 @@ async fn a_smaller_unit_of_an_amount_needs_a_reason() {
     let lowered = office.import("3.0.0");
     assert!(lowered.err.contains("a smaller unit"), "{}", lowered.err);
 }
+
+#[tokio::test]
+async fn an_old_version_with_another_default_currency_has_an_unknown_amount() {
+    let office = Office::open().await;
+    office.edit("send", "effect", "money");
+    for (version, currency) in [("2.0.0", "USD"), ("3.0.0", "JPY")] {
+        office.edit(
+            "send",
+            "amount",
+            json!({ "minor": "/amount", "defaultCurrency": currency }),
+        );
+        let imported = office.import(version);
+        assert_eq!(imported.code, 0, "{}", imported.err);
+    }
+    let agent = office.patient_agent().await;
+    for (uses, is_high) in [("office@3.0.0/send", false), ("office@2.0.0/send", true)] {
+        let plan = json!({ "steps": [{ "id": "a", "uses": uses, "with": { "amount": 100 } }] });
+        let preview = agent
+            .call("preview_plan", json!({ "text": "Pay", "plan": plan }))
+            .await;
+        assert_eq!(
+            preview["structuredContent"]["riskTier"] == "high",
+            is_high,
+            "{preview}"
+        );
+    }
+}

@@ -164,6 +164,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later show approvers the error that left an outcome unknown.
+    pub(crate) const fn quote_errors_to_approvers(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later hide an input from policy if another field has almost the same name.
     pub const fn distrust_similar_fields(self) -> bool {
         self.0 >= 3

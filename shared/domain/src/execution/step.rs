@@ -13,9 +13,11 @@ use contracts::{
     ids::{EventId, ExecutionId, Incarnation, PrincipalId, RunId, StepId},
     plan::{PlanStep, RiskTier},
     time::Timestamp,
+    wording::plain,
 };
 use serde_json::Value;
 
+use super::rules::Rules;
 use crate::binding::Given;
 
 /// The code of an attempt that was not sent because a skill or policy changed while its start was
@@ -296,6 +298,20 @@ impl Step {
         Some(format!(
             "may have been done already: {attempts}, and nobody knows whether its effect happened"
         ))
+    }
+
+    /// Like [`Self::in_doubt`], with the message of the last error. An approver needs it to decide whether
+    /// the effect happened.
+    pub(crate) fn in_doubt_with_error(&self) -> Option<String> {
+        let doubt = self.in_doubt()?;
+        let failure = self.failure.as_ref().filter(|it| {
+            let quotes = Rules::of(it.rules).is_none_or(Rules::quote_errors_to_approvers);
+            quotes && self.doubts.contains_key(&it.attempt)
+        });
+        Some(match failure.and_then(|it| it.error_message.as_deref()) {
+            Some(message) => format!("{doubt} (the error was: “{}”)", plain(message)),
+            None => doubt,
+        })
     }
 
     /// Returns whether a person can say what became of the step, once its run has failed. Of a step

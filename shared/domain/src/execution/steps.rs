@@ -247,7 +247,10 @@ fn to_start(
             run_id,
             step_id: step.id.clone(),
             blocked_at: context.now,
-            reason: match run.doubt_about_undone(step).or_else(|| state.in_doubt()) {
+            reason: match run
+                .doubt_about_undone(step)
+                .or_else(|| state.in_doubt_with_error())
+            {
                 // Voters must see first that the step may have been done already.
                 Some(doubt) if known.rules.ask_before_repeat() => format!("{doubt}; {reason}"),
                 Some(_) | None => reason,

@@ -70,7 +70,11 @@ impl Run {
                 it.by.person()
             )
         });
-        let doubts: Vec<_> = undone.in_doubt().into_iter().chain(corrected).collect();
+        let doubts: Vec<_> = undone
+            .in_doubt_with_error()
+            .into_iter()
+            .chain(corrected)
+            .collect();
         (!doubts.is_empty())
             .then(|| format!("step `{id}`, which it undoes, {}", doubts.join(", and ")))
     }

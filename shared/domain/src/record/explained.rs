@@ -266,9 +266,9 @@ fn stopping(record: &ExecutionRecord) -> Explained {
     let is_undone =
         |step: &StepSummary| step.undoes.is_some() && step.status != StepStatus::Skipped;
     let what = if record.steps.iter().flatten().any(is_undone) {
-        "It stops, and what was done is undone"
+        "Rolling back"
     } else {
-        "It stops, and nothing new begins"
+        "Stopping"
     };
     say(Standing::Stopping, format!("{what}{why}."))
 }

@@ -33,11 +33,11 @@ fn every_state_is_explained() {
             write!(page, "{name}\n{}", told(&world)).unwrap();
         }
     }
-    expect![[r"
+    expect![[r#"
         received
         - Working: Its plan is being made.
         received, stopping
-        - Stopping: It stops, and nothing new begins: cancelled by `sam`: no reason given.
+        - Stopping: Stopping: cancelled by `sam`: no reason given.
         awaiting a draft
         - Draft: It waits for an outside planner's draft of its plan since 2023-11-14T22:13:20.000Z (until 2023-11-14T23:13:20.000Z). Offer a draft.
         drafted
@@ -55,7 +55,7 @@ fn every_state_is_explained() {
         verified, blocked
         - Working: Its plan is being refused.
         verified, stopping
-        - Stopping: It stops, and nothing new begins: cancelled by `sam`: no reason given.
+        - Stopping: Stopping: cancelled by `sam`: no reason given.
         a is blocked
         - Approval: Step `a` waits for one approval by someone who holds `execution.approve` since 2023-11-14T22:13:20.000Z (until 2023-11-14T23:13:20.000Z): a human decides. Approve or reject it. `sam` asked for it, and has no vote.
         a is proposed
@@ -74,10 +74,10 @@ fn every_state_is_explained() {
         - Paused: `ann` paused it at 2023-11-14T22:13:20.000Z. Resume it. Until then no step begins, and votes count.
         - Working: Step `a` is under way since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:50.000Z).
         a is started, stopping
-        - Stopping: It stops, and nothing new begins: cancelled by `sam`: no reason given.
+        - Stopping: Stopping: cancelled by `sam`: no reason given.
         - Working: Step `a` is under way since 2023-11-14T22:13:20.000Z (until 2023-11-14T22:13:50.000Z).
         a has failed, stopping
-        - Stopping: It stops, and nothing new begins: step `a` failed with `BROKEN`: no message.
+        - Stopping: Stopping: step `a` failed with `BROKEN`: no message.
         rejected by policy
         - Rejected: Its plan was refused at 2023-11-14T22:13:20.000Z: forbidden. Submit the intent again once the reason is removed.
         completed
@@ -91,7 +91,7 @@ fn every_state_is_explained() {
         - Failed: It ended with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not undone: `a`. It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing.
         retried
         - Working: It is about to run.
-    "]].assert_eq(&page);
+    "#]].assert_eq(&page);
 }
 
 #[test]
