@@ -7,6 +7,7 @@
 
 mod access;
 mod classification;
+mod earlier;
 mod merging;
 mod renaming;
 mod revision;

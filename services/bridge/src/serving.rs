@@ -17,7 +17,7 @@ const MARGIN: Duration = Duration::from_millis(300);
 
 /// How long a call waits for a bridge with its version of the skill: as long as for a missing worker. During an
 /// upgrade, old and new bridges share a subject, and the broker selects one at random.
-const VERSION_AWAITED_MS: u64 = 15 * 60 * 1000;
+const VERSION_AWAITED_MS: u64 = domain::execution::ending::WORKER_AWAITED_MS;
 
 /// What a bridge serves, with everything that its file names resolved.
 pub struct Bridge {

@@ -90,6 +90,9 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let input = PlaceInput { scope, reason };
             let output: PlaceOutput = api.ask(OperationName::HoldPlace, &input).await?;
             screen.answer(&output, || placed(screen, &output));
+            if let Some(warning) = unknown_actor(api, &output.hold).await {
+                screen.aside().note("warning", &warning);
+            }
         }
         Command::Lift {
             scope,
@@ -145,6 +148,19 @@ fn placed(screen: Screen, output: &PlaceOutput) -> String {
     let why = why.map_or_else(String::new, |why| format!(": {why}"));
     let held = screen.waiting("held already");
     format!("{held}  {scope}  since {placed_at} by {placed_by}{why}")
+}
+
+/// A warning if a hold covers an actor without executions. Identity providers can issue any id, so a typo cannot
+/// be rejected.
+async fn unknown_actor(api: &Api, hold: &Hold) -> Option<String> {
+    let HoldScope::Actor(actor) = &hold.scope else {
+        return None;
+    };
+    let input = json!({ "actorId": actor, "limit": 1 });
+    let found: ExecutionsFound = api.ask(OperationName::ExecutionList, &input).await.ok()?;
+    (found.total == 0 && !hold.everywhere).then(|| {
+        format!("`{actor}` has never submitted an intent in this workspace: check the spelling")
+    })
 }
 
 /// The number of executions that wait for holds.

@@ -204,6 +204,10 @@ pub async fn find(
         (Some(step), _) => step.clone(),
         (None, [only]) => only.clone(),
         (None, []) => {
+            if found.execution.held.is_some() {
+                let message = "no step waits for a vote: the execution is on hold, so voting starts after `hold lift`";
+                return Err(Failure::Unsuccessful(message.to_owned()));
+            }
             return Err(Failure::Unsuccessful(format!(
                 "no step waits for a vote: the execution is {}",
                 found.execution.status
@@ -349,6 +353,13 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
     if let Some(facts) = seen.as_ref().and_then(|seen| seen.facts.as_ref()) {
         say("publisher", facts.publisher.clone());
         say("effect", effect(facts.effect).to_owned());
+    }
+    if let Some(corrected) = &step.corrected {
+        let text = format!(
+            "`{}` replaced the inputs: {}",
+            corrected.by, corrected.reason
+        );
+        say("corrected", text);
     }
     say("reason", approval.reason.clone());
     if let Some(tier) = step.tier {

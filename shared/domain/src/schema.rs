@@ -9,6 +9,7 @@
 mod cost;
 pub mod findings;
 mod look_around;
+pub(crate) mod misspelt;
 mod references;
 
 use std::{

@@ -25,6 +25,7 @@ use contracts::{
     ids::ActionName,
     manifest::{ActionDefinition, DeclaredRisk, Effect},
     plan::RetryPolicy,
+    wording::slips,
 };
 
 use self::{
@@ -39,7 +40,7 @@ use crate::{
 };
 
 /// The number of operation names that an error message lists.
-const LISTED_MAX: usize = 20;
+const LISTED_MAX: usize = 5;
 
 /// The reason why a document yields no actions.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +53,7 @@ pub enum ImportError {
     NoServer,
     #[error("{0}")]
     Server(String),
-    #[error("the document has no operation `{name}`; it has {known}")]
+    #[error("the document has no operation `{name}`; the most similar are {known}")]
     Unknown { name: String, known: String },
 }
 
@@ -177,8 +178,13 @@ fn select<'a, 'b>(
     let Some(name) = unmatched.pop_first() else {
         return Ok(selected);
     };
-    let known = operations.iter().take(LISTED_MAX);
-    let known: Vec<String> = known.map(|it| format!("`{}`", it.id)).collect();
+    let mut known: Vec<_> = operations.iter().map(|it| &it.id).collect();
+    known.sort_by_cached_key(|id| slips(&shortened(id), &shortened(name)));
+    let known: Vec<String> = known
+        .iter()
+        .take(LISTED_MAX)
+        .map(|id| format!("`{id}`"))
+        .collect();
     Err(ImportError::Unknown {
         name: name.clone(),
         known: known.join(", "),
@@ -256,8 +262,9 @@ impl<'a> Importer<'a, '_> {
             visible: BTreeMap::new(),
             timeout_ms: None,
             retry: takes_key.then(RetryPolicy::default),
-            // The method alone proves nothing: many APIs charge or append with `PUT`.
-            remembers_keys: takes_key.then_some(true),
+            // The method alone proves nothing: many APIs charge or append with `PUT`. If the field were absent,
+            // an edit of `effect` or `retry` would imply it.
+            remembers_keys: Some(takes_key),
         };
         classify(&format!("{} {path}", operation.id), &mut definition, false);
         Ok((definition, action, notes))

@@ -260,7 +260,8 @@ impl Actions {
             visible: BTreeMap::new(),
             timeout_ms: Some(self.timeout_ms),
             retry: None,
-            remembers_keys: None,
+            // If the field were absent, raising the effect to `write` would imply it.
+            remembers_keys: Some(false),
             mcp: Some(listing),
         }
     }

@@ -105,6 +105,16 @@ impl Access {
                 configured.schemes.insert(name.clone());
             }
         }
+        // The files may exist only on the bridge's machine.
+        let given = [&self.credentials, &self.headers, &self.query]
+            .into_iter()
+            .flat_map(BTreeMap::values);
+        let unreadable = given
+            .chain(&self.token_file)
+            .filter_map(|file| outbound::secret::read(file).err());
+        configured
+            .notes
+            .extend(unreadable.map(|error| format!("{error}; the bridge needs it to start")));
         let url = reqwest::Url::parse(&configured.server.url).ok();
         let host = url.as_ref().and_then(reqwest::Url::host_str);
         if !self.private && host.is_some_and(outbound::address::is_private_literal) {

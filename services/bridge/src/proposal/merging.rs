@@ -72,8 +72,9 @@ pub fn compare(path: &str, from: Option<&Value>, to: Option<&Value>, changes: &m
             }
         }
         _ => {
-            let is_secret =
-                path.contains("/server") && CONFIDENTIAL.iter().any(|it| path.contains(it));
+            let is_secret = path.contains("/server")
+                && CONFIDENTIAL.iter().any(|it| path.contains(it))
+                && !is_file_name(path);
             let is_small = SMALL.iter().any(|it| path.ends_with(it));
             let shown = |value: &Value| {
                 if is_secret {
@@ -91,6 +92,12 @@ pub fn compare(path: &str, from: Option<&Value>, to: Option<&Value>, changes: &m
             });
         }
     }
+}
+
+/// Whether a path leads to the name of a secret's file, and not to a header or variable that is called `file`.
+fn is_file_name(path: &str) -> bool {
+    let setting = path.strip_suffix("/file");
+    setting.is_some_and(|setting| !CONFIDENTIAL.iter().any(|it| setting.ends_with(it)))
 }
 
 fn names<'a>(

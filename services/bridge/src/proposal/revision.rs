@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
-    Proposal, artifact_digest, entry_point,
+    Proposal, artifact_digest,
+    earlier::Earlier,
+    entry_point,
     merging::{Change, compare, merge},
     splitting,
 };
@@ -75,6 +77,8 @@ impl Previous {
 pub struct Revision {
     pub manifests: Vec<SkillManifest>,
     pub bridge: BridgeFile,
+    /// The earlier versions that the bridge file no longer has, because their server was replaced.
+    pub dropped: Vec<String>,
     pub proposed: Snapshot,
     /// The differences from the previous files.
     pub changes: Vec<Change>,
@@ -156,10 +160,17 @@ pub fn revise(
         skills.push((number, skill));
     }
     let version = version(&skills, previous, proposal, is_version_fixed)?;
-    let (manifests, bridge) = finish(skills, previous, &version);
+    let (manifests, mut entries) = finish(skills, previous, &version);
+    let served = previous
+        .bridge
+        .as_ref()
+        .map_or(&[][..], |file| &file.skills);
+    let earlier = Earlier::of(served, &entries);
+    entries.extend(earlier.kept);
     Ok(Revision {
         manifests,
-        bridge,
+        bridge: BridgeFile { skills: entries },
+        dropped: earlier.dropped,
         proposed: new,
         changes,
         kept,
@@ -339,12 +350,12 @@ fn has_same_content(one: &SkillManifest, other: &SkillManifest) -> bool {
         && one.skill.entry_point == other.skill.entry_point
 }
 
-/// Sets the version, and builds the bridge file.
+/// Sets the version in the manifests and in the entries of the bridge file.
 fn finish(
     skills: Vec<(usize, Skill)>,
     previous: &Previous,
     version: &SkillVersion,
-) -> (Vec<SkillManifest>, BridgeFile) {
+) -> (Vec<SkillManifest>, Vec<BridgedSkill>) {
     let (mut manifests, mut entries) = (Vec::new(), Vec::new());
     for (number, (mut manifest, mut entry)) in skills {
         manifest.skill.version = version.to_string();
@@ -355,21 +366,7 @@ fn finish(
         manifests.push(old.cloned().unwrap_or(manifest));
         entries.push(entry);
     }
-    // Pending calls may still use an older version. It is dropped if it would start a replaced MCP server.
-    let older = previous.bridge.iter().flat_map(|file| &file.skills);
-    let older = older.filter(|old| {
-        !entries.iter().any(|new| {
-            let is_replaced = match (&old.tools, &new.tools) {
-                (Tools::Mcp(old), Tools::Mcp(new)) => old.server != new.server,
-                (Tools::Mcp(_), Tools::Http(_)) => true,
-                (Tools::Http(_), _) => false,
-            };
-            new.key == old.key && (new.version == old.version || is_replaced)
-        })
-    });
-    let older: Vec<_> = older.cloned().collect();
-    entries.extend(older);
-    (manifests, BridgeFile { skills: entries })
+    (manifests, entries)
 }
 
 /// The pointer to the section for the kind of server: `/tools/http` or `/tools/mcp`.

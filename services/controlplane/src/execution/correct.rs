@@ -1,12 +1,22 @@
 //! `execution correct`: other inputs for a step that waits for votes.
 
+use std::time::Duration;
+
 use contracts::{
+    event::EventName,
     ids::{ExecutionId, StepId},
     operations::execution::{CorrectInput, CorrectOutput},
     registry::OperationName,
 };
+use tokio::time::timeout;
 
-use crate::{ask::input::InputText, failure::Failure, session::Global, vote::said};
+use super::view::record;
+use crate::{
+    api::Api, ask::input::InputText, failure::Failure, feed::Feed, session::Global, vote::said,
+};
+
+/// The longest wait for the evaluation, which a hold or a pause can delay indefinitely.
+const EVALUATION_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
@@ -37,10 +47,32 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         .api
         .ask(OperationName::ExecutionCorrect, &input)
         .await?;
-    let screen = session.screen;
-    screen.answer(&output, || {
-        let (step, status) = (&output.step_id, screen.state(output.status.as_str()));
-        format!("corrected  `{step}` is judged with these inputs, and voted on anew  {status}")
+    // The correction is stored, so a feed that fails or is slow changes nothing.
+    let _ = timeout(EVALUATION_WAIT, evaluated(&session.api, &output)).await;
+    session.screen.answer(&output, || {
+        let step = &output.step_id;
+        format!("corrected  policy evaluates `{step}` with the new inputs, and voting starts again")
     });
+    Ok(())
+}
+
+/// Waits until policy has evaluated the new inputs, so that the next command can vote on them.
+async fn evaluated(api: &Api, corrected: &CorrectOutput) -> Result<(), Failure> {
+    let mut feed = Feed::of(api, corrected.execution_id);
+    let at = corrected.corrected_at.to_string();
+    let mut is_after = false;
+    while let Some(event) = feed.next().await? {
+        let is_about_step = event.text("stepId") == Some(corrected.step_id.as_str());
+        is_after |= is_about_step && event.text("correctedAt") == Some(&at);
+        let is_decided = matches!(
+            event.known(),
+            Some(EventName::StepBlocked | EventName::StepStarted)
+        );
+        if is_after && is_about_step && is_decided {
+            return record(api, corrected.execution_id, feed.position())
+                .await
+                .map(drop);
+        }
+    }
     Ok(())
 }

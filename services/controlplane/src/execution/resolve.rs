@@ -19,7 +19,7 @@ pub struct Args {
     #[command(flatten)]
     what: What,
     /// With `--done`, the step's output: a file, `-` for standard input, or JSON (default: `{}`). It must match
-    /// the action's output schema, such as `{"status": 200, "headers": {}, "body": null}` for an HTTP operation
+    /// the action's output schema: `status`, `headers` and `body` for an HTTP operation
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
     output: Option<String>,
     /// How you know, for the record

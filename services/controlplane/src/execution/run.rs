@@ -105,6 +105,15 @@ pub async fn retry(
     let session = global.session("admin")?;
     let (api, screen) = (&session.api, session.screen);
     let failed = record(api, execution, None).await?.execution;
+    if failed.collected_at.is_some() {
+        let warning =
+            "the caller has received this failure, and may already have repeated the request";
+        if !may_ask(screen) {
+            screen.aside().note("warning", warning);
+        } else if !is_confirmed(screen, &[warning.to_owned()]) {
+            return Err(Failure::Unsuccessful("not tried again".to_owned()));
+        }
+    }
     let mut input = RetryInput {
         run_id: run_of(&failed)?,
         retried_by: api.principal.clone(),
@@ -154,7 +163,7 @@ fn is_confirmed(screen: Screen, doubts: &[String]) -> bool {
     }
     let mut out = io::stdout().lock();
     let mut answer = String::new();
-    let question = "look where its effect would show. Do it again all the same? [y/N] ";
+    let question = "Check whether the effect has happened. Run it again? [y/N] ";
     let asked = write!(out, "{question}").and_then(|()| out.flush());
     let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
     read.is_ok() && matches!(answer.trim(), "y" | "Y" | "yes")

@@ -90,7 +90,7 @@ pub fn tools() -> [Tool; 5] {
         Tool::new(
             CANCEL,
             "Cancel one of your pending calls or plans. For a call with an unknown outcome, this lets an \
-             identical call run again: use it only after you have verified that nothing happened.",
+             identical call run again: use it only if the tool has stopped and nothing happened.",
             schema(&json!({ "executionId": id }), &["executionId"]),
         )
         .with_annotations(ToolAnnotations::new().read_only(false).destructive(false)),

@@ -365,18 +365,17 @@ fn failure(output: &GetOutput) -> String {
     let mut lines: Vec<String> = Vec::new();
     if is_unknown(output) {
         lines.push(format!(
-            "OUTCOME UNKNOWN: the call may or may not have taken effect. Check before you try another way. For 24 \
-             hours, an identical call returns this message until an operator resolves the execution. If you have \
-             verified that nothing happened, {}",
+            "OUTCOME UNKNOWN: the call may or may not have taken effect. The tool MAY STILL BE RUNNING, so its \
+             effect can also appear after you have checked. Do not try another way: tell the user. For 24 hours, \
+             an identical call returns this message until an operator resolves the execution. Only if you know \
+             that the tool has stopped and that nothing happened, {}",
             if is_partial(output) {
                 "submit only the missing steps: this plan's other steps have completed."
             } else {
                 "call `cancel_execution` with this id, and then repeat the call."
             }
         ));
-        // The sentence about the failure includes the doubt.
-        let reasons = reasons(output).filter(|it| it.kind != Standing::InDoubt);
-        lines.extend(reasons.map(|it| it.text.clone()));
+        lines.push(state(output));
     } else if findings.is_empty() {
         lines.push(state(output));
     } else {
@@ -396,7 +395,10 @@ fn failure(output: &GetOutput) -> String {
 }
 
 fn state(output: &GetOutput) -> String {
-    let sentences: Vec<&str> = reasons(output).map(|it| it.text.as_str()).collect();
+    // The sentence about a failure includes the unknown outcomes.
+    let is_failed = output.execution.status == Status::Failed;
+    let reasons = reasons(output).filter(|it| !(is_failed && it.kind == Standing::InDoubt));
+    let sentences: Vec<&str> = reasons.map(|it| it.text.as_str()).collect();
     sentences.join(" ")
 }
 

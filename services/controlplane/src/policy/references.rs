@@ -1,4 +1,4 @@
-//! Finds skills and actions that a policy names and that are not installed. Such a `forbid` has no effect.
+//! Finds skills and actions that a policy or limit names and that are not installed. Such a rule has no effect.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,16 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     let Ok(engine) = policy::engine::Engine::load(bundle) else {
         return Vec::new();
     };
-    let named: BTreeSet<_> = engine.named_resources().collect();
+    let by_policies = engine
+        .named_resources()
+        .map(|(id, name)| (format!("policy `{id}`"), name));
+    let by_limits = bundle.limits.iter().flat_map(|(id, limit)| {
+        limit
+            .of
+            .iter()
+            .map(move |name| (format!("limit `{id}`"), name.clone()))
+    });
+    let named: BTreeSet<_> = by_policies.chain(by_limits).collect();
     let mut installed: Vec<ActionSummary> = Vec::new();
     let mut cursor = None;
     while !named.is_empty() {
@@ -30,13 +39,13 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
             .any(|it| it.uses == name || it.skill_key.as_str() == name)
     };
     let unknown = named.iter().filter(|(_, name)| !is_installed(name));
-    let warning = |(policy, name): &(&str, String)| {
+    let warning = |(rule, name): &(String, String)| {
         let action = name.split_once('/').map(|(_, action)| action);
         let similar = installed
             .iter()
             .find(|it| Some(it.action.as_str()) == action);
         let hint = similar.map_or_else(String::new, |it| format!(": did you mean `{}`?", it.uses));
-        format!("policy `{policy}` names `{name}`, which is not installed{hint}")
+        format!("{rule} names `{name}`, which is not installed{hint}")
     };
     unknown.map(warning).collect()
 }

@@ -154,6 +154,12 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             ))
         }));
     }
+    notes.extend(revision.dropped.iter().map(|version| {
+        Note::general(format!(
+            "the server has changed, so the restarted bridge will not serve `{version}`: cancel its pending calls \
+             and submit them again"
+        ))
+    }));
     if common.install {
         // The files describe what a bridge serves, so a rejected installation must leave them unchanged.
         sign_and_install(global, &revision.manifests).await?;

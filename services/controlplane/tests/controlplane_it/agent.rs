@@ -103,7 +103,7 @@ async fn serve(
             json!({ "tools": [
                 { "name": "set", "inputSchema": any, "annotations": hints },
                 { "name": "get", "inputSchema": any, "annotations": { "readOnlyHint": true } },
-                { "name": "send", "inputSchema": any },
+                { "name": "send", "inputSchema": { "type": "object", "properties": { "dryRun": {}, "amount": {}, "currency": {} } } },
                 { "name": "send_typed", "inputSchema": any, "outputSchema": any },
             ] })
         }

@@ -316,7 +316,12 @@ async fn operators_do_not_repeat_what_an_agent_may_have_repeated() {
     assert!(bulk.contains("may have repeated the request"), "{bulk}");
     assert_eq!(office.calls().len(), 2);
 
-    office.world.ask(&["execution", "retry", id(&first)]);
+    let retried = office.world.type_in(&["execution", "retry", id(&first)]);
+    assert!(
+        retried.err.contains("may already have repeated"),
+        "{}",
+        retried.err
+    );
     office.world.type_in(&["execution", "watch", id(&first)]);
     assert_eq!(office.calls().len(), 3);
     office.replays_without_differences();
@@ -351,4 +356,47 @@ async fn a_call_that_completed_after_its_cancellation_becomes_stale_too() {
         (id(&again), &execution(&again)["status"]),
         (&*first, &json!("stale"))
     );
+}
+
+#[tokio::test]
+async fn a_correction_with_a_misspelt_field_is_rejected() {
+    let office = Office::open().await;
+    let agent = office.agent(0).await;
+    let id = pending(&agent.call("office__send", json!({ "dryRun": true })).await);
+    let inputs = r#"{"dryrun": true}"#;
+    let words = [
+        "execution",
+        "correct",
+        &id,
+        "call",
+        "--inputs",
+        inputs,
+        "--reason",
+        "a typo",
+    ];
+    let rejected = office.world.type_in(&words);
+    assert!(
+        rejected.err.contains("did you mean `dryRun`?"),
+        "{}",
+        rejected.err
+    );
+    office.approve(&id);
+    office.patient_agent().await.wait_for(&id).await;
+    assert_eq!(office.calls(), [json!({ "dryRun": true })]);
+}
+
+#[tokio::test]
+async fn a_hold_on_an_actor_without_executions_gives_a_warning() {
+    let office = Office::open().await;
+    let id = pending(&office.agent(0).await.call("office__send", json!({})).await);
+    office.wait_until_listed(&id);
+    for (actor, warns) in [("submiter", true), ("submitter", false)] {
+        let placed = office.world.type_in(&["hold", "place", "--actor", actor]);
+        assert_eq!(
+            (placed.code, placed.err.contains("check the spelling")),
+            (0, warns),
+            "{}",
+            placed.err
+        );
+    }
 }

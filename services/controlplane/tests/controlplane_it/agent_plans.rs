@@ -87,7 +87,11 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
     };
     correct("a", r#"{"n": 10}"#);
     agent.wait_until_pending_with(&id, "waits for").await;
-    office.approve(&id);
+    let prompt = office
+        .world
+        .type_in(&["execution", "approve", &id, "--yes"])
+        .out;
+    assert!(prompt.contains("replaced the inputs: only 10"), "{prompt}");
     agent
         .wait_until_pending_with(&id, "check that this step still reverses it")
         .await;

@@ -190,3 +190,20 @@ async fn an_old_version_with_another_default_currency_has_an_unknown_amount() {
         );
     }
 }
+
+#[tokio::test]
+async fn an_edited_effect_or_retry_repeats_no_lost_call() {
+    let mut office = Office::open().await;
+    office.edit("get", "effect", "write");
+    office.edit(
+        "get",
+        "retry",
+        json!({ "maxAttempts": 3, "backoffMs": 1, "backoffMsMax": 1 }),
+    );
+    office.upgrade();
+    office.restart_bridge().await;
+    let agent = office.patient_agent().await;
+    let lost = agent.call("office__get", json!({ "reply": "crash" })).await;
+    assert_eq!(execution(&lost)["status"], "unknown", "{lost}");
+    assert_eq!(office.calls().len(), 1);
+}

@@ -169,6 +169,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later reject a correction that misspells a field, even if the schema accepts any field.
+    pub(crate) const fn reject_misspelt_corrections(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later hide an input from policy if another field has almost the same name.
     pub const fn distrust_similar_fields(self) -> bool {
         self.0 >= 3

@@ -217,7 +217,7 @@ fn an_unusable_document_is_rejected_with_the_cause() {
     assert!(
         imported(&shop, &options)
             .unwrap_err()
-            .contains("it has `run`")
+            .contains("the most similar are `run`")
     );
     for (text, cause) in [
         ("swagger: '1.2'", "its version is `1.2`"),

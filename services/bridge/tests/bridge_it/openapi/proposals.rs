@@ -229,10 +229,62 @@ fn an_operation_with_a_new_id_keeps_its_name_and_edits() {
 
 #[test]
 fn no_method_alone_permits_a_repetition() {
-    for method in ["put", "delete", "post"] {
+    for method in ["get", "put", "delete", "post"] {
         let described = described(&document(method, "/things", json!({})));
-        assert_eq!(action(&described, "run").remembers_keys, None, "{method}");
+        assert_eq!(
+            action(&described, "run").remembers_keys,
+            Some(false),
+            "{method}"
+        );
     }
+}
+
+#[test]
+fn earlier_versions_get_new_credentials_and_never_a_replaced_server() {
+    let directory = tempfile::tempdir().unwrap();
+    let import = |path: &str, url: &str, token: &str| {
+        let command = import_command(directory.path(), &document("post", path, json!({})));
+        let token = directory.path().join(token);
+        let options = [
+            "--key",
+            "shop",
+            "--url",
+            url,
+            "--token-file",
+            token.to_str().unwrap(),
+        ];
+        let answer = type_in(
+            &command
+                .iter()
+                .map(String::as_str)
+                .chain(options)
+                .collect::<Vec<_>>(),
+        );
+        assert_eq!(answer.code, 0, "{}", answer.err);
+        let skills = read(&directory.path().join("shop.bridge.json"))["skills"].take();
+        (answer.out + &answer.err, skills.as_array().unwrap().clone())
+    };
+    let (printed, _) = import("/a", "https://old.example.com", "tokn");
+    assert!(printed.contains("cannot read the secret file"), "{printed}");
+
+    let (printed, skills) = import("/b", "https://old.example.com", "token");
+    assert!(printed.contains("tokn\" -> "), "{printed}");
+    assert_eq!(
+        skills[1]["tools"]["http"]["server"],
+        skills[0]["tools"]["http"]["server"]
+    );
+    assert!(
+        skills[1]["tools"]["http"]["server"].is_object(),
+        "{skills:?}"
+    );
+
+    let (printed, skills) = import("/c", "https://new.example.com", "token");
+    assert_eq!(skills.len(), 1);
+    assert_eq!(
+        printed.matches("will not serve `shop@").count(),
+        2,
+        "{printed}"
+    );
 }
 
 #[test]

@@ -31,7 +31,7 @@ use crate::{
         step::StepState,
         steps,
     },
-    schema::{findings::INVALID_VALUE, join},
+    schema::{findings::INVALID_VALUE, join, misspelt},
 };
 
 /// The maximum number of findings about one correction. Large inputs may have many more.
@@ -241,6 +241,12 @@ fn fits(
                     findings.extend(faults.map(|it| finding(&it.path, it.message)));
                 }
                 Err(error) => findings.push(finding("", error.to_string())),
+            }
+            if let Some(present) = present.filter(|_| known.rules.reject_misspelt_corrections()) {
+                let misspelt = misspelt::fields(&action.input, &present, inputs).into_iter();
+                findings.extend(misspelt.map(|(path, name)| {
+                    finding(&path, format!("unknown field: did you mean `{name}`?"))
+                }));
             }
         }
     }

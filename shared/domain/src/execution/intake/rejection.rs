@@ -94,7 +94,10 @@ pub enum Rejection {
         were_done(.0)
     )]
     WasDone(Vec<StepId>),
-    #[error("step `{0}` was done or may have been, so its inputs stay as they are")]
+    #[error(
+        "the inputs of step `{0}` cannot change, because it has completed or has an unknown outcome: use `from` \
+         to run a completed step again, or resolve an unknown outcome first"
+    )]
     NotToCorrect(StepId),
     #[error("the inputs do not fit the action; the findings say why")]
     InputsInvalid(Vec<Finding>),
