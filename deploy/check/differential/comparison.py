@@ -7,6 +7,7 @@ import asyncio
 import json
 import os
 import random
+import subprocess
 import sys
 import threading
 from contextlib import AsyncExitStack
@@ -67,7 +68,10 @@ class Comparison:
         log = stack.enter_context(Path(f"{self.server}-direct.log").open("w"))
         stdio = stdio_client(StdioServerParameters(command=program, args=arguments), log)
         self.direct = await stack.enter_async_context(Client(stdio, mode="legacy", read_timeout_seconds=WITHIN_S))
-        headers = {"Authorization": f"Bearer {os.environ['CONTROL_PLANE_TOKEN']}"}
+        # The servers are compared in parallel, and one agent's other calls would make its replays stale.
+        add = ["controlplane", "--json", "user", "add", f"{self.server}-agent", "--type", "agent"]
+        token = json.loads(subprocess.check_output([*add, "--role", "submitter"]))["token"]
+        headers = {"Authorization": f"Bearer {token}"}
         http = await stack.enter_async_context(httpx2.AsyncClient(headers=headers, timeout=WITHIN_S))
         url = f"{os.environ['CONTROL_PLANE_URL']}/mcp"
         self.governed = [

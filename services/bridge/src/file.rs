@@ -88,6 +88,7 @@ impl BridgeFile {
                 Tools::Mcp(McpTools { server, .. }) => match server {
                     McpServer::Http(remote) => remote.resolve_paths(directory),
                     McpServer::Process(process) => {
+                        process.directory = process.directory.take().map(|it| directory.join(it));
                         for setting in process.environment.values_mut() {
                             setting.resolve_path(directory);
                         }

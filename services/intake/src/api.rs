@@ -87,8 +87,8 @@ async fn carry_out(
     }
     let (parts, body) = request.into_parts();
     let mut admitted = intake.door.admit(&Caller::of(&parts)).await?;
-    let mut input = if size::carries_values(operation) {
-        let input = admitted.large_object(&parts.headers, body).await?;
+    let mut input = if let Some(reader) = size::large_reader(operation) {
+        let input = admitted.large_object(&parts.headers, body, reader).await?;
         size::check(operation, &input)?;
         input
     } else {

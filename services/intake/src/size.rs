@@ -1,8 +1,8 @@
-//! Requests that may be large. Only the inputs and outputs of steps may exceed the ordinary limits of a
+//! Requests that may be large. Only manifests and the inputs and outputs of steps may exceed the ordinary limits of a
 //! request, so the work of compiling and evaluating a plan stays bounded.
 
 use contracts::{
-    canonical::decimal,
+    canonical::{decimal, reading::Reader},
     problem::{Code, Problem},
     registry::OperationName,
     size::INPUT_BYTES_MAX,
@@ -14,7 +14,7 @@ use edge::http::{
 };
 use serde_json::{Map, Value};
 
-/// The path to the step values in the request of an operation. `*` matches any item of an array.
+/// The path to the large values in the request of an operation. `*` matches any item of an array.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "other operations have the ordinary limits"
@@ -24,12 +24,17 @@ const fn path(operation: OperationName) -> Option<&'static [&'static str]> {
         OperationName::IntentSubmit => Some(&["draft", "steps", "*", "with"]),
         OperationName::ExecutionCorrect => Some(&["inputs"]),
         OperationName::StepReport | OperationName::ExecutionResolve => Some(&["output"]),
+        OperationName::SkillInstall => Some(&["manifest"]),
         _ => None,
     }
 }
 
-pub(crate) const fn carries_values(operation: OperationName) -> bool {
-    path(operation).is_some()
+/// The reader for a request that may be large, or `None` for an ordinary one.
+pub(crate) fn large_reader(operation: OperationName) -> Option<Reader> {
+    if operation == OperationName::SkillInstall {
+        return Some(Reader::DOCUMENT);
+    }
+    path(operation).map(|_| Reader::LARGE_INPUT)
 }
 
 /// Applies the ordinary limits to everything but step values, and the limit for inputs to those.
@@ -47,7 +52,12 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
         ..Measure::default()
     };
     measure.object(request, path(operation));
-    let detail = if measure.largest > INPUT_BYTES_MAX {
+    let detail = if measure.largest > INPUT_BYTES_MAX && operation == OperationName::SkillInstall {
+        format!(
+            "the manifest has {} bytes, and the limit is {INPUT_BYTES_MAX}; divide its actions among several skills",
+            measure.largest
+        )
+    } else if measure.largest > INPUT_BYTES_MAX {
         format!(
             "the data of one step has {} bytes, and the limit is {INPUT_BYTES_MAX}; send a link to the data instead",
             measure.largest

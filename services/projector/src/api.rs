@@ -20,6 +20,7 @@ use axum::{
     routing::{any, get},
 };
 use contracts::{
+    canonical::reading,
     ids::ExecutionId,
     position::Positions,
     problem::{Code, Problem},
@@ -139,6 +140,11 @@ async fn named(
     }
     let input = match method {
         Method::GET => input::from_query(name.entry(), &uri)?,
+        Method::POST if name == OperationName::SkillVerify => {
+            admitted
+                .large_object(&caller.headers, body, reading::Reader::DOCUMENT)
+                .await?
+        }
         Method::POST => admitted.object(&caller.headers, body).await?,
         _ => return Err(Refused::method_not_allowed("GET, POST")),
     };

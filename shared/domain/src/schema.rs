@@ -46,9 +46,18 @@ pub const SMALL_PATTERN_BYTES: usize = 128 * 1024;
 /// address takes 30 KiB. Sixty letters of any script take 3 MiB and 30 ms.
 const PATTERN_BYTES: [usize; 2] = [SMALL_PATTERN_BYTES, 4 * 1024 * 1024];
 
-/// Limit on all compiled patterns of one manifest together, in bytes: 512 small ones, or 16 large
-/// ones.
+/// Limit on the compiled patterns of one schema, in bytes: 512 small ones, or 16 large ones. It bounds the memory
+/// of a validator.
 pub const PATTERNS_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// Limit on the compiled patterns of all schemas of a manifest. It bounds the time to verify one.
+pub const fn manifest_patterns_bytes_max(rules: u32) -> usize {
+    if rules < 3 {
+        PATTERNS_BYTES_MAX
+    } else {
+        8 * PATTERNS_BYTES_MAX
+    }
+}
 
 /// The forms of schemas that are accepted. Replay keeps the older form, so that a schema that was
 /// refused once is refused again.
@@ -88,7 +97,10 @@ pub fn check_spelt(
         spelling == Spelling::Usual && look_around::are_bounded(schema).map_err(InvalidSchema)?;
     let mut fault = "the patterns of the manifest are too many, or too large".to_owned();
     for each in PATTERN_BYTES {
-        let Some(left) = room.checked_sub(patterns * each) else {
+        let Some(left) = room
+            .checked_sub(patterns * each)
+            .filter(|_| patterns * each <= PATTERNS_BYTES_MAX)
+        else {
             break;
         };
         let compiled = match spelling {

@@ -11,7 +11,6 @@ use contracts::{
     manifest::{SkillManifest, VerificationReport},
     time::Timestamp,
 };
-use domain::schema::Spelling;
 
 use crate::{
     canonical,
@@ -63,7 +62,7 @@ pub fn faults(
     let signed = canonical::canonical_bytes_in(runtime.canonical, manifest)
         .map_err(|error| faults.push(error.into()))
         .ok();
-    content::metadata(manifest, runtime.schemas, &mut faults);
+    content::metadata(manifest, runtime, &mut faults);
     content::artifact_digest(request, &mut faults);
     trust::signature(manifest, signed.as_deref(), &mut faults);
     trust::signed_instants(manifest, trust, now, &mut faults);
@@ -84,7 +83,7 @@ pub fn of_manifest(manifest: &SkillManifest) -> Vec<Fault> {
     content::publisher(manifest, &mut faults);
     content::artifact(manifest, &mut faults);
     faults.extend(canonical::canonical_bytes(manifest).err().map(Fault::from));
-    content::metadata(manifest, Spelling::Usual, &mut faults);
+    content::metadata(manifest, &Runtime::this_build(), &mut faults);
     compatibility::ranges(manifest, &mut faults);
     faults
 }

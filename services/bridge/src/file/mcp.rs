@@ -1,6 +1,6 @@
 //! The section of a bridge file that describes an MCP server.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::PathBuf};
 
 use contracts::{canonical::Digest, ids::ActionName};
 use schemars::JsonSchema;
@@ -37,6 +37,9 @@ pub enum McpServer {
 pub struct Process {
     #[schemars(length(min = 1))]
     pub command: Vec<String>,
+    /// The working directory. The default is that of the bridge.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub directory: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, Setting>,
 }

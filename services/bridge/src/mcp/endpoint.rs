@@ -98,13 +98,24 @@ impl fmt::Display for Endpoint {
     reason = "a child process gets a part of this one's environment"
 )]
 pub fn start(
-    words: &[String],
+    process: &Process,
     environment: &Environment,
     secrets: &Secrets,
 ) -> io::Result<TokioChildProcess> {
+    let words = &process.command;
     let program = words.first().map_or("", String::as_str);
     let mut command = Command::new(program);
     command.args(words.iter().skip(1)).env_clear();
+    if let Some(directory) = &process.directory {
+        if !directory.is_dir() {
+            let message = format!(
+                "its working directory `{}` does not exist",
+                directory.display()
+            );
+            return Err(io::Error::new(io::ErrorKind::NotFound, message));
+        }
+        command.current_dir(directory);
+    }
     for name in INHERITED {
         if let Some(value) = std::env::var_os(name) {
             command.env(name, value);

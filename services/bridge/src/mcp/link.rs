@@ -336,7 +336,7 @@ async fn connect(
             client.serve_with_lifecycle(transport, lifecycle).await
         }
         Kind::Process(process, secrets) => {
-            let started = endpoint::start(&process.command, environment, secrets);
+            let started = endpoint::start(process, environment, secrets);
             let transport = started.map_err(|source| OpenError::Start {
                 program: endpoint.to_string(),
                 source,

@@ -26,36 +26,37 @@ impl Earlier {
             let is_part =
                 |first: &&BridgedSkill| part_number(&first.key, old.key.as_str()).is_some();
             let new = new.or_else(|| current.first().filter(is_part));
-            let mut old = old.clone();
-            match new {
-                Some(new) if !adopt_server(&mut old.tools, &new.tools) => {
-                    earlier.dropped.push(format!("{}@{}", old.key, old.version));
-                }
-                Some(_) | None => earlier.kept.push(old),
+            if new.is_some_and(|new| !is_same_server(&old.tools, &new.tools)) {
+                earlier.dropped.push(format!("{}@{}", old.key, old.version));
+                continue;
             }
+            let mut old = old.clone();
+            if let Some(new) = new {
+                adopt_server(&mut old.tools, &new.tools);
+            }
+            earlier.kept.push(old);
         }
         earlier
     }
 }
 
-/// Copies the server settings of `new`, unless they describe another server.
-fn adopt_server(old: &mut Tools, new: &Tools) -> bool {
+/// Whether two entries describe the same server. Their credentials may differ.
+pub fn is_same_server(old: &Tools, new: &Tools) -> bool {
     match (old, new) {
-        (Tools::Http(old), Tools::Http(new)) if old.server.url == new.server.url => {
-            old.server = new.server.clone();
-            true
-        }
-        (Tools::Mcp(old), Tools::Mcp(new)) => {
-            // A process's variables may select what it works on, so they are part of its identity.
-            let is_same = match (&old.server, &new.server) {
-                (McpServer::Http(old), McpServer::Http(new)) => old.url == new.url,
-                (old, new) => old == new,
-            };
-            if is_same {
-                old.server = new.server.clone();
-            }
-            is_same
-        }
+        (Tools::Http(old), Tools::Http(new)) => old.server.url == new.server.url,
+        (Tools::Mcp(old), Tools::Mcp(new)) => match (&old.server, &new.server) {
+            (McpServer::Http(old), McpServer::Http(new)) => old.url == new.url,
+            // A process's variables may select what it works on.
+            (old, new) => old == new,
+        },
         (Tools::Http(_) | Tools::Mcp(_), _) => false,
+    }
+}
+
+fn adopt_server(old: &mut Tools, new: &Tools) {
+    match (old, new) {
+        (Tools::Http(old), Tools::Http(new)) => old.server = new.server.clone(),
+        (Tools::Mcp(old), Tools::Mcp(new)) => old.server = new.server.clone(),
+        (Tools::Http(_) | Tools::Mcp(_), _) => {}
     }
 }

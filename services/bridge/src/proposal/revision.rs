@@ -14,7 +14,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Proposal, artifact_digest,
-    earlier::Earlier,
+    earlier::{Earlier, is_same_server},
     entry_point,
     merging::{Change, compare, merge},
     splitting,
@@ -331,9 +331,13 @@ fn version(
     let Some(last) = last.filter(|last| !is_fixed && parse(proposed).as_ref() <= Some(last)) else {
         return proposed.parse();
     };
-    let is_unchanged = skills.iter().all(|(number, (manifest, _))| {
+    let is_unchanged = skills.iter().all(|(number, (manifest, entry))| {
+        // A pending call was approved for the previous server, so another server is a new version.
+        let mut served = previous.bridge.iter().flat_map(|file| &file.skills);
+        let served = served.find(|it| it.key == entry.key);
         let old = previous.manifests.get(number);
         old.is_some_and(|old| has_same_content(old, manifest))
+            && served.is_none_or(|it| is_same_server(&it.tools, &entry.tools))
     });
     if is_unchanged {
         return last.to_string().parse();

@@ -2,16 +2,16 @@
 
 use std::{collections::BTreeMap, ops::Add};
 
-use contracts::canonical::reading::Reader;
-use domain::schema::{self, PATTERNS_BYTES_MAX};
+use contracts::{canonical::reading::Reader, events::RULES, size::INPUT_BYTES_MAX};
+use domain::schema::{self, manifest_patterns_bytes_max};
 use serde_json::Value;
 
 /// The limits on the actions of one manifest. They leave a twentieth of an installation request
 /// for the rest of the manifest.
 const LIMIT: Size = Size {
-    bytes: edge::http::body::BYTES_MAX / 20 * 19,
-    values: Reader::INPUT.values_max / 20 * 19,
-    pattern_bytes: PATTERNS_BYTES_MAX,
+    bytes: INPUT_BYTES_MAX / 20 * 19,
+    values: Reader::DOCUMENT.values_max / 20 * 19,
+    pattern_bytes: manifest_patterns_bytes_max(RULES),
 };
 
 /// How much of each limit a JSON value uses.
@@ -33,7 +33,7 @@ impl Size {
 
     /// The size of an action's entry in a manifest, including its compiled patterns.
     fn of_action(name: &str, definition: &Value) -> Self {
-        let mut room = PATTERNS_BYTES_MAX;
+        let mut room = LIMIT.pattern_bytes;
         let schemas = ["input", "output"].into_iter();
         for schema in schemas.filter_map(|field| definition.get(field)) {
             // An invalid schema uses nothing, and the review reports it.
@@ -44,7 +44,7 @@ impl Size {
         let size = Self::of(definition);
         Self {
             bytes: size.bytes + name.len() + r#""":,"#.len(),
-            pattern_bytes: PATTERNS_BYTES_MAX - room,
+            pattern_bytes: LIMIT.pattern_bytes - room,
             ..size
         }
     }

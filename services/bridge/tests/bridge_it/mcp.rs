@@ -27,6 +27,7 @@ impl Faulty {
         let command = ["sh", SERVER, calls.to_str().unwrap()];
         let server = McpServer::Process(Process {
             command: command.map(str::to_owned).into(),
+            directory: None,
             environment: std::collections::BTreeMap::new(),
         });
         let offered = import::ask(server, import::Timeouts::default())

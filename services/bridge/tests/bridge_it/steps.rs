@@ -194,6 +194,38 @@ async fn a_tool_that_changed_since_it_was_signed_is_imported_again() {
 }
 
 #[tokio::test]
+async fn a_relative_path_in_a_command_keeps_its_meaning() {
+    let world = World::up().await;
+    let here = world.directory.path();
+    fs::write(here.join("calls"), "").unwrap();
+    let context = world.path("context.json");
+    let import = [
+        "--context",
+        context.to_str().unwrap(),
+        "skill",
+        "import",
+        "mcp",
+        "--install",
+        "sh",
+        SERVER,
+        "calls",
+    ];
+    assert!(
+        command(&import)
+            .current_dir(here)
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+
+    let _bridge = bridge(&world, "mcp", &here.join("faulty.bridge.json")).await;
+    let id = approved(&world, "works").await;
+    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
+    assert_eq!(calls(&here.join("calls")), ["works"]);
+}
+
+#[tokio::test]
 async fn a_call_that_is_pending_during_an_upgrade_still_runs() {
     let world = World::up().await;
     let here = world.directory.path();

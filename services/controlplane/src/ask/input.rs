@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use contracts::canonical::reading::{Digits, Reader, places, text};
+use contracts::canonical::reading::{Reader, places, text};
 use edge::http::input::fitting;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -77,11 +77,10 @@ impl InputText {
 
     /// Parses the text as a document, or reports every violation of its schema.
     pub fn document<T: DeserializeOwned>(&self, schema: &Value) -> Result<T, Failure> {
-        // Documents are signed and hashed, and cannot contain tagged numbers.
-        let digits = Digits::Kept;
+        // The files of an import describe all its manifests together. The server enforces the limits of each.
         let value = self.read(Reader {
-            digits,
-            ..Reader::LARGE_INPUT
+            values_max: usize::MAX,
+            ..Reader::DOCUMENT
         })?;
         fitting(schema, &value).map_err(|findings| {
             let faults = findings.iter().map(|found| {

@@ -77,7 +77,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         match (&output.run_id, output.unresolved.as_deref()) {
             (Some(run), _) => format!("goes on  as run {run}  {status}"),
             (None, None) => {
-                format!("recorded  not resumed: `execution explain` shows why  {status}")
+                format!("recorded  not resumed: `execution explain` shows whether `execution retry` can resume it  {status}")
             }
             (None, Some(steps)) => {
                 let steps = steps.iter().map(|step| format!("`{step}`"));

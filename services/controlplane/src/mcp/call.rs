@@ -61,7 +61,7 @@ const FEED_RETRY: Duration = Duration::from_millis(250);
 pub const CALL_ID: &str = "_callId";
 
 /// The beginning of the text of an intent that calls one action.
-pub const TEXT_PREFIX: &str = "An agent calls `";
+const TEXT_PREFIX: &str = "An agent calls `";
 
 /// The channel of intents that come from agents.
 pub const CHANNEL: &str = "mcp";
@@ -437,8 +437,13 @@ impl Request {
 }
 
 /// The text of the intent that calls an action.
-pub fn text_of(action: &ActionSummary) -> String {
+fn text_of(action: &ActionSummary) -> String {
     format!("{TEXT_PREFIX}{}`.", action.uses)
+}
+
+/// The action, such as `shop/refund`, if the text is that of an intent that calls one.
+pub fn action_in(text: &str) -> Option<&str> {
+    text.strip_prefix(TEXT_PREFIX)?.strip_suffix("`.")
 }
 
 /// The idempotency key of a request with a [`CALL_ID`]. The control plane keeps the keys of each caller apart.

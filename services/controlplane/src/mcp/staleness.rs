@@ -20,56 +20,52 @@ use crate::api::Api;
 /// The most later executions that are inspected.
 const LATER_MAX: u32 = 200;
 
-/// Returns whether the caller may have changed something with one of the execution's skills since it completed.
-/// Other skills do not count, because an agent may use them in parallel. Without the right to list executions,
-/// nothing is stale.
+/// Returns whether the caller may have changed something since the execution completed. Every skill counts,
+/// because several can work on the same data. Without the right to list executions, nothing is stale.
 pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
     // A cancellation may have come too late to stop the call.
     let is_done =
         |step: &StepSummary| step.undoes.is_some() || step.status == StepStatus::Completed;
     let is_success = record.status == Status::Completed
         || (record.status == Status::Failed && record.steps.iter().flatten().all(is_done));
-    let steps = record.steps.iter().flatten().filter(|_| is_success);
-    let skills: BTreeSet<_> = steps.map(|step| &step.uses.key).collect();
-    for skill in skills {
-        if has_later_write(api, record, skill).await == Some(true) {
-            return true;
-        }
-    }
-    false
+    is_success && has_later_write(api, record).await == Some(true)
 }
 
-async fn has_later_write(api: &Api, record: &ExecutionRecord, skill: &SkillKey) -> Option<bool> {
-    let input = json!({
-        "actorId": api.principal, "skillKey": skill,
-        "createdFrom": record.updated_at, "limit": LATER_MAX,
-    });
+async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
+    let input =
+        json!({ "actorId": api.principal, "createdFrom": record.updated_at, "limit": LATER_MAX });
     let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;
-    let later = listed
-        .items
-        .iter()
-        .filter(|it| it.execution_id != record.execution_id && it.mode != Some(Mode::Observe));
-    // A single call has no effect before it ends, but an unfinished plan may have completed steps.
-    let later = later.filter(|it| {
-        let is_call = it
-            .text
-            .as_ref()
-            .is_some_and(|text| text.starts_with(call::TEXT_PREFIX));
-        it.status != Status::Rejected && (it.status.is_terminal() || !is_call)
+    let later = listed.items.iter().filter(|it| {
+        it.execution_id != record.execution_id
+            && it.mode != Some(Mode::Observe)
+            && it.status != Status::Rejected
     });
-    let mut texts: BTreeSet<_> = later.map(|it| it.text.clone()).collect();
-    let mut cursor = None;
-    while !texts.is_empty() {
-        let page = catalogue::page(api, Some(skill.clone()), cursor)
-            .await
-            .ok()?;
-        for read in page.items.iter().filter(|it| it.effect == Effect::Read) {
-            texts.remove(&Some(call::text_of(read)));
-        }
-        cursor = page.next_cursor;
-        if cursor.is_none() {
-            break;
+    let mut called = BTreeSet::new();
+    for execution in later {
+        // A single call has no effect before it ends, but an unfinished plan may have completed steps.
+        let Some(action) = execution.text.as_deref().and_then(call::action_in) else {
+            return Some(true);
+        };
+        called.extend(execution.status.is_terminal().then_some(action));
+    }
+    let skills: BTreeSet<SkillKey> = called
+        .iter()
+        .filter_map(|it| it.split_once('/')?.0.parse().ok())
+        .collect();
+    for skill in skills {
+        let mut cursor = None;
+        loop {
+            let page = catalogue::page(api, Some(skill.clone()), cursor)
+                .await
+                .ok()?;
+            for read in page.items.iter().filter(|it| it.effect == Effect::Read) {
+                called.remove(read.uses.as_str());
+            }
+            cursor = page.next_cursor;
+            if cursor.is_none() {
+                break;
+            }
         }
     }
-    Some(!texts.is_empty())
+    Some(!called.is_empty() || listed.next_cursor.is_some())
 }

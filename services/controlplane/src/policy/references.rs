@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use contracts::{bundle::Bundle, operations::action::ActionSummary};
+use domain::skill::part_number;
 
 use crate::{api::Api, mcp::catalogue};
 
@@ -47,7 +48,28 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
         let hint = similar.map_or_else(String::new, |it| format!(": did you mean `{}`?", it.uses));
         format!("{rule} names `{name}`, which is not installed{hint}")
     };
-    unknown.map(warning).collect()
+    let skills: BTreeSet<&str> = installed.iter().map(|it| it.skill_key.as_str()).collect();
+    unknown
+        .map(warning)
+        .chain(omitted_parts(&named, &skills))
+        .collect()
+}
+
+/// A warning for each rule that names a split skill without one of its parts.
+fn omitted_parts(named: &BTreeSet<(String, String)>, skills: &BTreeSet<&str>) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (rule, name) in named {
+        let Ok(key) = name.parse() else {
+            continue;
+        };
+        let parts = skills.iter().filter(|it| part_number(&key, it).is_some());
+        let omitted = parts.filter(|it| !named.contains(&(rule.clone(), (**it).to_owned())));
+        warnings
+            .extend(omitted.map(|part| {
+                format!("{rule} names `{name}`, and does not cover its part `{part}`")
+            }));
+    }
+    warnings
 }
 
 /// The same warnings for the active policy.
@@ -55,5 +77,28 @@ pub async fn of_active(api: &Api) -> Vec<String> {
     match super::get(api, None, None).await {
         Ok(active) => warnings(api, &active.bundle).await,
         Err(_) => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_that_omits_a_part_gets_a_warning() {
+        let named = [
+            ("a", "shop"),
+            ("b", "shop"),
+            ("b", "shop-part2"),
+            ("c", "shop/pay"),
+        ];
+        let named = named
+            .map(|(rule, name)| (rule.to_owned(), name.to_owned()))
+            .into();
+        let warnings = omitted_parts(&named, &["shop", "shop-part2", "shopping"].into());
+        assert_eq!(
+            warnings,
+            ["a names `shop`, and does not cover its part `shop-part2`"]
+        );
     }
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use bridge::{
-    file::{McpServer, Process, SecretVariable, Setting},
+    file::{McpServer, McpTools, Process, SecretVariable, Setting, Tools},
     http::{self, import::Described},
     mcp,
     proposal::{Found, Names, Note, Size, keep_names, key_of, revise},
@@ -20,6 +20,7 @@ use contracts::{
     ids::{ActionName, SkillKey, SkillVersion},
     manifest::{Optional, SkillManifest},
     operations::skill::{DisableInput, DisableOutput, SkillStatus},
+    problem::Code,
     registry::OperationName,
 };
 use serde_json::{Map, Value, json};
@@ -217,7 +218,15 @@ async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Resul
         let key = signing::publisher_key(global, &manifest.publisher.id)?;
         let signed = signing::signed(manifest, &key, Validity::default())?;
         let digest = signed.artifact.digest.clone();
-        install(&session.api, signed, digest).await?;
+        let installed = install(&session.api, signed, digest).await;
+        if matches!(&installed, Err(Failure::Refused(it)) if it.code == Code::SkillVersionConflict.as_str())
+        {
+            global.screen().aside().note(
+                "hint",
+                "to install your edits, pass a higher `--skill-version`",
+            );
+        }
+        installed?;
     }
     Ok(())
 }
@@ -263,6 +272,7 @@ async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {
         }
         _ => McpServer::Process(Process {
             command: words,
+            directory: None,
             environment: source.env.into_iter().map(variable).collect(),
         }),
     };
@@ -271,13 +281,43 @@ async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {
         call_ms: source.call_timeout.map(|seconds| seconds * 1000),
     };
     let offered = mcp::import::ask(server, timeouts).await;
-    let offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
+    let mut offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
+    let notes = fix_directory(&mut offered.found.tools)
+        .into_iter()
+        .collect();
     Ok(Described {
         title: offered.name,
         version: offered.version,
         found: offered.found,
-        notes: Vec::new(),
+        notes,
     })
+}
+
+/// Makes the bridge start a server in the current directory, if its command has a relative path. The server has
+/// run by now, so a file that it creates exists.
+fn fix_directory(tools: &mut Tools) -> Option<Note> {
+    let Tools::Mcp(McpTools {
+        server: McpServer::Process(process),
+        ..
+    }) = tools
+    else {
+        return None;
+    };
+    let values = process
+        .command
+        .iter()
+        .filter_map(|word| word.rsplit('=').next());
+    let path = values
+        .map(Path::new)
+        .find(|it| it.is_relative() && it.exists())?;
+    let directory = std::env::current_dir().ok()?;
+    let note = format!(
+        "`{}` is a relative path, so the bridge starts the server in `{}`",
+        path.display(),
+        directory.display()
+    );
+    process.directory = Some(directory);
+    Some(Note::general(note))
 }
 
 fn seconds() -> clap::builder::RangedU64ValueParser {

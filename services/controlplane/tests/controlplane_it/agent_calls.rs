@@ -254,6 +254,23 @@ async fn a_replay_after_other_changes_is_no_success() {
 }
 
 #[tokio::test]
+async fn a_plan_with_another_skill_makes_a_replay_stale() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let first = pending(&agent.call("office__send", json!({})).await);
+    office.approve(&first);
+    office.world.type_in(&["execution", "watch", &first]);
+    let plan = json!({ "steps": [{ "id": "a", "uses": "core.echo/echo", "with": {} }] });
+    let other = patient
+        .call("submit_plan", json!({ "text": "Echo", "plan": plan }))
+        .await;
+    assert_eq!(execution(&other)["status"], "completed", "{other}");
+    office.wait_until_listed(id(&other));
+    let again = patient.call("office__send", json!({})).await;
+    assert_eq!(execution(&again)["status"], "stale", "{again}");
+}
+
+#[tokio::test]
 async fn a_step_of_an_unfinished_plan_makes_a_replay_stale() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);

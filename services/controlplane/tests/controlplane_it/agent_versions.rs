@@ -105,12 +105,21 @@ async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
     };
     let policies = forbid("right", "office/set") + &forbid("wrong", "office-part2/send");
     std::fs::write(directory.join("own.cedar"), policies).unwrap();
+    let file = directory.join("bundle.json");
+    let mut bundle: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    bundle["limits"] = json!({ "sent": { "of": ["office/snd"], "per": "day" } });
+    std::fs::write(file, bundle.to_string()).unwrap();
     let printed = office.world.type_in(&["policy", "activate", path]);
     let printed = printed.out + &printed.err;
     assert!(
         printed.contains(
             "`wrong` names `office-part2/send`, which is not installed: did you mean `office/send`?"
         ),
+        "{printed}"
+    );
+    assert!(
+        printed.contains("limit `sent` names `office/snd`"),
         "{printed}"
     );
     assert!(!printed.contains("`right`"), "{printed}");

@@ -77,6 +77,13 @@ impl Reader {
         ..Self::INPUT
     };
 
+    /// Limits for manifests and other large documents. They are signed and hashed, and so cannot contain
+    /// tagged numbers.
+    pub const DOCUMENT: Self = Self {
+        digits: Digits::Kept,
+        ..Self::LARGE_INPUT
+    };
+
     /// Limits for replies of workers, which may contain an output and a native result.
     pub const ANSWER: Self = Self {
         depth_max: 127,

@@ -2,47 +2,94 @@
 //! ignores them: `dryrun` in place of `dryRun` turns a preview into a real change.
 
 use contracts::wording::slips;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
-use super::{Described, at, join};
+use super::join;
 
-/// The most added and removed fields of one object that are compared.
-const FIELDS_MAX: usize = 32;
+/// The most pairs of names that are compared for one value.
+const COMPARISONS_MAX: usize = 10_000;
 
 /// Longer names are not compared.
 const NAME_BYTES_MAX: usize = 64;
 
-/// The location of each undeclared field of `edited` that replaces a declared field of `original` with a similar
-/// name, together with that name.
-pub fn fields<'a>(schema: &Value, original: &'a Value, edited: &Value) -> Vec<(String, &'a str)> {
-    let is_declared = |pointer: &str| matches!(at(schema, pointer), Described::As(_));
+/// The most alternatives and referenced schemas that are inspected for one value.
+const SCHEMAS_MAX: usize = 64;
+
+/// The location of each undeclared field that `edited` adds to `original`, if the schema declares a similar
+/// name that `edited` lacks, together with that name.
+pub fn fields<'a>(schema: &'a Value, original: &Value, edited: &Value) -> Vec<(String, &'a str)> {
     let mut found = Vec::new();
-    let mut open = vec![(String::new(), original, edited)];
-    while let Some((pointer, original, edited)) = open.pop() {
-        if let (Some(old), Some(new)) = (original.as_array(), edited.as_array()) {
-            let items = old.iter().zip(new).enumerate();
-            open.extend(items.map(|(at, (old, new))| (format!("{pointer}/{at}"), old, new)));
+    let mut comparisons = 0;
+    let mut open = vec![(String::new(), vec![schema], original, edited)];
+    while let Some((pointer, schemas, original, edited)) = open.pop() {
+        if schemas.is_empty() || original == edited {
+            continue;
         }
-        let (Some(old), Some(new)) = (original.as_object(), edited.as_object()) else {
+        let schemas = expanded(schema, schemas);
+        if let Some(new) = edited.as_array() {
+            let of_items: Vec<_> = schemas.iter().filter_map(|it| it.get("items")).collect();
+            let items = new
+                .iter()
+                .enumerate()
+                .map(|(at, new)| (at, (original.get(at).unwrap_or(&Value::Null), new)));
+            open.extend(
+                items.map(|(at, (old, new))| {
+                    (format!("{pointer}/{at}"), of_items.clone(), old, new)
+                }),
+            );
+        }
+        let Some(new) = edited.as_object() else {
             continue;
         };
-        let removed = old.keys().filter(|name| !new.contains_key(*name));
-        let removed = removed.filter(|name| is_declared(&join(&pointer, name)));
-        let removed: Vec<_> = removed.take(FIELDS_MAX).collect();
-        let added = new.keys().filter(|name| !old.contains_key(*name));
-        for name in added.take(FIELDS_MAX) {
-            let location = join(&pointer, name);
-            let similar = removed.iter().find(|it| is_similar(it, name));
-            if let Some(similar) = similar.filter(|_| !is_declared(&location)) {
-                found.push((location, similar.as_str()));
-            }
-        }
-        let kept = old
+        let declarations = |name: &str| -> Vec<&Value> {
+            let all = schemas
+                .iter()
+                .filter_map(|it| it.get("properties")?.get(name));
+            all.collect()
+        };
+        let declared = schemas
             .iter()
-            .filter_map(|(name, old)| Some((name, old, new.get(name)?)));
-        open.extend(kept.map(|(name, old, new)| (join(&pointer, name), old, new)));
+            .filter_map(|it| it.get("properties")?.as_object());
+        let absent = declared
+            .flat_map(Map::keys)
+            .filter(|name| !new.contains_key(*name));
+        let added = new
+            .keys()
+            .filter(|name| original.get(*name).is_none() && declarations(name).is_empty());
+        for name in added {
+            comparisons += absent.clone().count();
+            if comparisons > COMPARISONS_MAX {
+                return found;
+            }
+            let similar = absent.clone().find(|it| is_similar(it, name));
+            found.extend(similar.map(|similar| (join(&pointer, name), similar.as_str())));
+        }
+        let fields = new
+            .iter()
+            .map(|(name, new)| (name, original.get(name).unwrap_or(&Value::Null), new));
+        open.extend(
+            fields.map(|(name, old, new)| (join(&pointer, name), declarations(name), old, new)),
+        );
     }
     found
+}
+
+/// Adds the schemas that `schemas` refer to or are composed of.
+fn expanded<'a>(root: &'a Value, mut schemas: Vec<&'a Value>) -> Vec<&'a Value> {
+    for next in 0..SCHEMAS_MAX {
+        let Some(&schema) = schemas.get(next) else {
+            break;
+        };
+        let target = schema
+            .get("$ref")
+            .and_then(|it| root.pointer(it.as_str()?.strip_prefix('#')?));
+        let parts = ["allOf", "anyOf", "oneOf"]
+            .into_iter()
+            .filter_map(|it| schema.get(it)?.as_array());
+        schemas.extend(target.into_iter().chain(parts.flatten()));
+        schemas.truncate(SCHEMAS_MAX);
+    }
+    schemas
 }
 
 fn is_similar(one: &str, other: &str) -> bool {
@@ -58,11 +105,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_undeclared_name_in_place_of_a_similar_declared_one_is_misspelt() {
+    fn only_a_new_undeclared_name_that_resembles_a_declared_one_is_misspelt() {
         let edit = json!({ "properties": { "oldText": {}, "toId": {}, "toIds": {} } });
-        let schema =
-            json!({ "properties": { "dryRun": {}, "edits": { "items": edit }, "labels": {} } });
-        let original = json!({ "dryRun": true, "edits": [{ "oldText": "a", "toId": 1 }], "labels": { "team": 1 } });
+        let edits =
+            json!({ "anyOf": [{ "items": { "$ref": "#/$defs/edit" } }, { "type": "null" }] });
+        let properties =
+            json!({ "dryRun": {}, "edits": edits, "labels": { "additionalProperties": {} } });
+        let schema = json!({ "properties": properties, "$defs": { "edit": edit } });
+        let original = json!({ "edits": [{ "oldText": "a", "toId": 1 }], "labels": { "team": 1 } });
         let edited = json!({
             "dry_run": true, "note": "", "edits": [{ "oldTxet": "a", "toIds": [1] }], "labels": { "teams": 1 },
         });

@@ -25,7 +25,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::input::{finding, invalid};
 
-/// The maximum size of a body, unless it carries the inputs or the output of a step.
+/// The maximum size of a body, unless it carries a manifest, or the inputs or the output of a step.
 pub const BYTES_MAX: usize = 1024 * 1024;
 
 /// The maximum size of a body from someone who is not known yet. The longest token fits in.
@@ -36,12 +36,6 @@ pub const DEPTH_MAX: usize = Reader::INPUT.depth_max;
 
 /// The maximum number of values in a body.
 pub const VALUES_MAX: usize = Reader::INPUT.values_max;
-
-/// Reads the values of a step within the ordinary limits.
-const SMALL_INPUT: Reader = Reader {
-    values_max: VALUES_MAX,
-    ..Reader::LARGE_INPUT
-};
 
 /// The maximum time for a body to arrive. Until then it takes one of the places for concurrent requests.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
@@ -68,6 +62,7 @@ pub(super) async fn json(
 pub(super) async fn large_json(
     headers: &HeaderMap,
     body: Body,
+    reader: Reader,
     slots: &Arc<Semaphore>,
 ) -> Result<(Value, Option<OwnedSemaphorePermit>), Problem> {
     media_type(headers, &[JSON])?;
@@ -78,14 +73,18 @@ pub(super) async fn large_json(
         Some(_) | None => take_slot().await,
     };
     let bytes = bytes(headers, body, REQUEST_BYTES_MAX).await?;
+    let ordinary = Reader {
+        values_max: VALUES_MAX,
+        ..reader
+    };
     let slot = match slot {
         Some(slot) => Some(slot),
-        None => match SMALL_INPUT.value(&bytes) {
+        None => match ordinary.value(&bytes) {
             Err(Unreadable::TooMany(_)) => take_slot().await,
             small => return Ok((small.map_err(unreadable)?, None)),
         },
     };
-    Ok((read(Reader::LARGE_INPUT, &bytes)?, slot))
+    Ok((read(reader, &bytes)?, slot))
 }
 
 /// Reads a short JSON object from a caller without a credential.

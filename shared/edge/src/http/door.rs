@@ -16,6 +16,7 @@ use axum::{
     http::{Extensions, HeaderMap, Method, request::Parts},
 };
 use contracts::{
+    canonical::reading::Reader,
     facts::Actor,
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
@@ -321,14 +322,15 @@ impl Admitted {
         Ok(body::object(value)?)
     }
 
-    /// Like [`Self::object`], for a request that may carry the inputs or the output of a step.
+    /// Like [`Self::object`], for a request that may carry a manifest, or the inputs or the output of a step.
     pub async fn large_object(
         &mut self,
         headers: &HeaderMap,
         body: Body,
+        reader: Reader,
     ) -> Result<Map<String, Value>, Refused> {
         self.reserve(headers)?;
-        let (value, slot) = body::large_json(headers, body, &self.door.large).await?;
+        let (value, slot) = body::large_json(headers, body, reader, &self.door.large).await?;
         self.large = slot;
         Ok(body::object(value)?)
     }

@@ -2,9 +2,10 @@
 
 use contracts::{
     canonical,
+    events::RULES,
     manifest::{CONTRACTS_SPEC_VERSION, CONTROL_PLANE_VERSION, SkillManifest, VersionRange},
 };
-use domain::schema::Spelling;
+use domain::schema::{Spelling, manifest_patterns_bytes_max};
 use semver::Version;
 
 use crate::fault::Fault;
@@ -18,6 +19,8 @@ pub struct Runtime<'a> {
     pub capabilities: &'a [(&'a str, &'a str)],
     /// The kinds of schemas that a manifest may have.
     pub schemas: Spelling,
+    /// The limit on all compiled patterns of a manifest.
+    pub patterns_bytes: usize,
     /// The encoding of the signed bytes.
     pub canonical: canonical::Version,
 }
@@ -38,6 +41,7 @@ impl Runtime<'static> {
             control_plane: Some(CONTROL_PLANE_VERSION),
             capabilities: CAPABILITIES,
             schemas: Spelling::Usual,
+            patterns_bytes: manifest_patterns_bytes_max(RULES),
             canonical: canonical::Version::Lossless,
         }
     }
@@ -46,6 +50,7 @@ impl Runtime<'static> {
     pub const fn of_rules(rules: u32) -> Self {
         Self {
             schemas: Spelling::of_rules(rules),
+            patterns_bytes: manifest_patterns_bytes_max(rules),
             canonical: canonical::Version::of_rules(rules),
             ..Self::this_build()
         }

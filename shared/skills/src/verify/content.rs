@@ -6,7 +6,7 @@ use contracts::manifest::{ActionDefinition, AmountPointer, ArtifactFile, Playboo
 use domain::schema::{self, Spelling};
 use serde_json::Value;
 
-use super::Request;
+use super::{Request, Runtime};
 use crate::{
     entry_point::{self, is_reserved},
     fault::Fault,
@@ -113,15 +113,15 @@ struct Room {
     bytes: usize,
 }
 
-pub(super) fn metadata(manifest: &SkillManifest, schemas: Spelling, faults: &mut Vec<Fault>) {
+pub(super) fn metadata(manifest: &SkillManifest, runtime: &Runtime<'_>, faults: &mut Vec<Fault>) {
     match manifest.skill_metadata() {
         Err(error) => faults.push(Fault::Metadata(
             error.to_string().chars().take(300).collect(),
         )),
         Ok(metadata) => {
             let mut room = Room {
-                schemas,
-                bytes: schema::PATTERNS_BYTES_MAX,
+                schemas: runtime.schemas,
+                bytes: runtime.patterns_bytes,
             };
             for (name, definition) in &metadata.actions {
                 let path = format!("metadata/actions/{name}");

@@ -142,6 +142,19 @@ fn a_schema_that_looks_around_is_taken_since_rules_2() {
 }
 
 #[test]
+fn a_manifest_may_have_more_patterns_than_one_schema_since_rules_3() {
+    for (rules, patterns, expected) in [(2, 300, MANIFEST), (3, 300, &[]), (3, 513, MANIFEST)] {
+        let schema = |patterns| json!({ "anyOf": vec![json!({ "pattern": "^a" }); patterns] });
+        let spoil = |case: &mut Case| {
+            case.runtime = Runtime::of_rules(rules);
+            let action = &mut case.manifest["metadata"]["actions"]["refund"];
+            (action["input"], action["output"]) = (schema(patterns), schema(300));
+        };
+        check(spoil, expected);
+    }
+}
+
+#[test]
 fn metadata_is_understood_or_refused() {
     check_manifest("/metadata", json!({ "their": ["own"] }), &[]);
     check_manifest(

@@ -278,7 +278,7 @@ fn earlier_versions_get_new_credentials_and_never_a_replaced_server() {
         "{skills:?}"
     );
 
-    let (printed, skills) = import("/c", "https://new.example.com", "token");
+    let (printed, skills) = import("/b", "https://new.example.com", "token");
     assert_eq!(skills.len(), 1);
     assert_eq!(
         printed.matches("will not serve `shop@").count(),
@@ -307,11 +307,14 @@ fn an_invalid_bridge_file_is_reported_by_field_and_not_overwritten() {
 }
 
 #[tokio::test]
-async fn a_thousand_operations_are_installed_and_stay_in_their_skills() {
+async fn a_thousand_operations_are_installed_as_one_skill() {
     let world = World::up().await;
     let here = world.directory.path();
     let mut document = document("get", "/", json!({}));
-    let path = |number| (format!("/things/{number}"), json!({ "get": {} }));
+    let parameters =
+        json!([{ "name": "id", "in": "query", "schema": { "type": "string", "pattern": "^a" } }]);
+    let operation = json!({ "description": "x".repeat(900), "parameters": parameters });
+    let path = |number| (format!("/things/{number}"), json!({ "get": operation }));
     document["paths"] = (0..1000).map(path).collect::<Map<_, _>>().into();
     let command = import_command(here, &document);
     let words: Vec<&str> = command
@@ -320,16 +323,42 @@ async fn a_thousand_operations_are_installed_and_stay_in_their_skills() {
         .chain(["--install"])
         .collect();
     let report = world.ask(&words);
-    let skills = report["skills"].as_array().unwrap();
     assert_eq!(
-        (&report["actions"], &skills[1]["skillKey"]),
-        (&json!(1000), &json!("shop-part2"))
+        (&report["actions"], &report["skills"][1]),
+        (&json!(1000), &Value::Null)
     );
-    let installed = world.ask(&["skill", "list"]);
-    assert!(installed.to_string().contains("shop-part2"));
+
+    let (manifest, signed) = (here.join("shop.skill.json"), here.join("signed.json"));
+    assert!(read(&manifest).to_string().len() > 1 << 20);
+    let [manifest, signed] = [&manifest, &signed].map(|it| it.to_str().unwrap());
+    world.ask(&["skill", "sign", manifest, "--out", signed]);
+    assert_eq!(world.ask(&["skill", "verify", signed])["verified"], true);
+    let replay = world.type_in(&["replay", "--all"]);
+    assert_eq!(replay.code, 0, "{}{}", replay.out, replay.err);
+}
+
+#[test]
+fn the_actions_of_a_split_import_stay_in_their_skills() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut document = document("get", "/", json!({}));
+    let field = |number| {
+        (
+            format!("f{number}"),
+            json!({ "type": "string", "pattern": "^a" }),
+        )
+    };
+    let fields: Map<_, _> = (0..100).map(field).collect();
+    let operation = posting("/a", &fields.into())["paths"]["/a"]["post"].take();
+    let operation = json!({ "post": { "requestBody": operation["requestBody"] } });
+    let path = |number| (format!("/things/{number}"), operation.clone());
+    document["paths"] = (0..40).map(path).collect::<Map<_, _>>().into();
+    assert_eq!(
+        import(directory.path(), &document)["skills"][1]["skillKey"],
+        "shop-part2"
+    );
 
     // The new action sorts first, and still moves no other action.
-    document["paths"]["/a"] = json!({ "get": {} });
-    let changes = &import(here, &document)["changes"];
-    assert_eq!(changes, &json!([{ "path": "/get_a", "to": "{…}" }]));
+    document["paths"]["/a"] = operation;
+    let changes = &import(directory.path(), &document)["changes"];
+    assert_eq!(changes, &json!([{ "path": "/post_a", "to": "{…}" }]));
 }
