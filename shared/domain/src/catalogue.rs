@@ -73,6 +73,8 @@ pub struct InstalledSkill {
     pub metadata: SkillMetadata,
     pub enabled: bool,
     pub installed_at: Option<Timestamp>,
+    /// The sequence of the catalogue event that installed it, or 0 for a built-in skill.
+    pub sequence: u64,
 }
 
 /// The way to run a skill.
@@ -305,6 +307,7 @@ impl Catalogue {
             return;
         };
         skill.enabled = !requested.disabled;
+        skill.sequence = self.sequence;
         self.skills
             .entry(workspace.clone())
             .or_default()
@@ -441,10 +444,32 @@ impl Catalogue {
         pin: &Pin,
         action: &ActionName,
     ) -> Option<&ActionDefinition> {
+        self.newer(workspace, pin)?.metadata.actions.get(action)
+    }
+
+    /// The sequence at which the [successor](Self::successor) of an action was installed, if policy sees other
+    /// facts in it than in the pinned action.
+    pub fn reclassified_at(
+        &self,
+        workspace: &WorkspaceId,
+        pin: &Pin,
+        action: &ActionName,
+    ) -> Option<u64> {
+        let newer = self.newer(workspace, pin)?;
+        let (new, (_, old)) = (
+            newer.metadata.actions.get(action)?,
+            self.action(workspace, pin, action)?,
+        );
+        let is_same = (new.effect, new.risk) == (old.effect, old.risk)
+            && (&new.labels, &new.amount, &new.visible) == (&old.labels, &old.amount, &old.visible);
+        (!is_same).then_some(newer.sequence)
+    }
+
+    fn newer(&self, workspace: &WorkspaceId, pin: &Pin) -> Option<&InstalledSkill> {
         let newer = self.versions(workspace, &pin.key);
-        let mut newer = newer.take_while(|skill| skill.pin != *pin);
-        let newest = newer.find(|skill| skill.enabled)?;
-        newest.metadata.actions.get(action)
+        newer
+            .take_while(|skill| skill.pin != *pin)
+            .find(|skill| skill.enabled)
     }
 
     /// Finds an action of the skill with exactly this content.
@@ -486,6 +511,7 @@ fn installed(
         metadata: manifest.skill_metadata().ok()?,
         enabled: true,
         installed_at: Some(at),
+        sequence: 0,
     };
     Some((Version::parse(version.as_str()).ok()?, skill))
 }
@@ -569,6 +595,7 @@ fn builtins() -> BTreeMap<SkillKey, Arc<InstalledSkill>> {
             metadata: serde_json::from_value(metadata).ok()?,
             enabled: true,
             installed_at: None,
+            sequence: 0,
         };
         Some((skill.pin.key.clone(), Arc::new(skill)))
     })

@@ -64,6 +64,10 @@ pub struct McpAction {
     /// action's, and each result gets matching structured content.
     #[serde(default, skip_serializing_if = "is_false")]
     pub verbatim: bool,
+    /// A result whose text begins with one of these fails the step, although it lacks `isError`. Agents still
+    /// receive it unchanged.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub error_prefixes: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]

@@ -23,6 +23,9 @@ use crate::{
     proposal::{Found, LeftOut, action_name, classify},
 };
 
+/// How servers that never set `isError` commonly begin an error.
+const ERROR_PREFIXES: [&str; 2] = ["Error: ", "Database error: "];
+
 /// The time for one call. A direct call has only its client's timeout, which is five minutes at most in the
 /// usual frameworks.
 const CALL_TIMEOUT_MS_DEFAULT: u64 = 5 * 60 * 1000;
@@ -179,12 +182,16 @@ impl Actions {
             }
             (definition.retry, definition.remembers_keys) = (Some(retry), Some(is_idempotent));
         }
+        // The result of a read is data, which may begin with any word.
+        let may_hide_errors = definition.effect != Effect::Read && tool.output_schema.is_none();
+        let error_prefixes = ERROR_PREFIXES.iter().filter(|_| may_hide_errors);
         let request = McpAction {
             method: McpMethod::CallTool,
             tool: tool.name.to_string(),
             digest: Some(digest),
             reads_only: definition.effect == Effect::Read,
             verbatim: true,
+            error_prefixes: error_prefixes.map(ToString::to_string).collect(),
         };
         self.add(&tool.name, definition, request);
     }
@@ -294,6 +301,7 @@ fn read(method: McpMethod, name: &str) -> McpAction {
         digest: None,
         reads_only: true,
         verbatim: false,
+        error_prefixes: Vec::new(),
     }
 }
 

@@ -58,7 +58,13 @@ pub fn of(
 }
 
 fn tool_result(mut result: Value, action: &McpAction, has_output_schema: bool) -> Response {
-    if result.get("isError") == Some(&Value::Bool(true)) {
+    let first = blocks(&result)
+        .next()
+        .and_then(|it| it.get("text")?.as_str());
+    let begins_with = |prefix: &String| first.is_some_and(|text| text.starts_with(prefix));
+    if result.get("isError") == Some(&Value::Bool(true))
+        || action.error_prefixes.iter().any(begins_with)
+    {
         // The tool may have failed after its effect, so a plan does not repeat it automatically.
         let failure = in_doubt_permanently("TOOL_FAILED", text(&result));
         return Response::from(Reply::Error(failure)).with_native(native::encode(result, None));

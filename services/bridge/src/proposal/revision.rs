@@ -43,6 +43,18 @@ const REVIEWED: [&str; 10] = [
 pub struct Snapshot {
     settings: Value,
     actions: Map<String, Value>,
+    /// The edits of actions that this import lacks, for example because of `--only`. They apply again if an action
+    /// returns.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    absent: BTreeMap<String, Edit>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Edit {
+    proposed: Value,
+    /// `None` if the reviewer deleted the action.
+    edited: Option<Value>,
 }
 
 /// The files of the previous import. All are absent in a first import.
@@ -106,7 +118,7 @@ pub fn revise(
     is_version_fixed: bool,
 ) -> Result<Revision, RevisionError> {
     let key: SkillKey = proposal.manifest.skill.key.parse()?;
-    let new = Snapshot::of(&proposal.manifest, proposal.bridge.skills.first())?;
+    let mut new = Snapshot::of(&proposal.manifest, proposal.bridge.skills.first())?;
     let Edited {
         actions: edited,
         settings,
@@ -117,10 +129,8 @@ pub fn revise(
         (Some(proposed), Some(_)) => proposed.clone(),
         (None, Some(settings)) => Snapshot::unreviewed(settings, &edited),
     };
-    let [base_actions, edited, new_actions] =
-        [base.actions, edited, new.actions.clone()].map(Value::Object);
-    let actions = merge("", Some(&base_actions), Some(&edited), Some(&new_actions));
-    let actions = actions.unwrap_or_default();
+    let actions = new.merge_actions(&base, edited.clone());
+    let [edited, new_actions] = [edited, new.actions.clone()].map(Value::Object);
     let (mut changes, mut kept) = (Vec::new(), Vec::new());
     if !settings.is_empty() {
         compare("", Some(&edited), Some(&actions), &mut changes);
@@ -259,6 +269,7 @@ impl Snapshot {
         Ok(Self {
             actions: actions.collect(),
             settings,
+            absent: BTreeMap::new(),
         })
     }
 
@@ -275,7 +286,31 @@ impl Snapshot {
                 take(action, "/call", field);
             }
         }
-        Self { settings, actions }
+        Self {
+            settings,
+            actions,
+            absent: BTreeMap::new(),
+        }
+    }
+
+    /// Applies the edits that turned the actions of `base` into `edited`, and records those of absent actions.
+    fn merge_actions(&mut self, base: &Self, mut edited: Map<String, Value>) -> Value {
+        let mut proposed = base.actions.clone();
+        for (name, edit) in &base.absent {
+            proposed.insert(name.clone(), edit.proposed.clone());
+            edited.extend(edit.edited.clone().map(|it| (name.clone(), it)));
+        }
+        for (name, proposed) in &proposed {
+            if !self.actions.contains_key(name) && edited.get(name) != Some(proposed) {
+                let edit = Edit {
+                    proposed: proposed.clone(),
+                    edited: edited.get(name).cloned(),
+                };
+                self.absent.insert(name.clone(), edit);
+            }
+        }
+        let [proposed, edited, new] = [proposed, edited, self.actions.clone()].map(Value::Object);
+        merge("", Some(&proposed), Some(&edited), Some(&new)).unwrap_or_default()
     }
 }
 

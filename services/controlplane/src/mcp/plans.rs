@@ -67,7 +67,7 @@ pub fn tools() -> [Tool; 5] {
         Tool::new(
             PREVIEW,
             "Return the policy verdict for a plan without running it: allowed, requires approval, or \
-             blocked.",
+             blocked. Steps that together exceed a budget are denied only when the plan runs.",
             plan(),
         )
         .with_annotations(reads()),

@@ -365,7 +365,7 @@ fn failure(output: &GetOutput) -> String {
     let mut lines: Vec<String> = Vec::new();
     if is_unknown(output) {
         lines.push(format!(
-            "OUTCOME UNKNOWN: the call may or may not have taken effect. The tool MAY STILL BE RUNNING, so its \
+            "OUTCOME UNKNOWN: the call may or may not have taken effect. Unless the tool has responded, it MAY STILL BE RUNNING, and its \
              effect can also appear after you have checked. Do not try another way: tell the user. For 24 hours, \
              an identical call returns this message until an operator resolves the execution. Only if you know \
              that the tool has stopped and that nothing happened, {}",

@@ -33,7 +33,7 @@ pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
 
 async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     let input =
-        json!({ "actorId": api.principal, "createdFrom": record.updated_at, "limit": LATER_MAX });
+        json!({ "actorId": api.principal, "updatedFrom": record.updated_at, "limit": LATER_MAX });
     let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;
     let later = listed.items.iter().filter(|it| {
         it.execution_id != record.execution_id

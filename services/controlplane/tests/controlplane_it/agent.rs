@@ -211,6 +211,18 @@ impl Office {
         assert_eq!(imported.code, 0, "{}", imported.err);
     }
 
+    /// Installs the edited manifest as version 2.0.0, which works without the server.
+    pub fn upgrade_from_file(&self) {
+        let [file, signed] =
+            ["office.skill.json", "signed.json"].map(|it| self.world.directory.path().join(it));
+        let mut manifest: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+        manifest["skill"]["version"] = json!("2.0.0");
+        fs::write(&file, manifest.to_string()).unwrap();
+        let [file, signed] = [&file, &signed].map(|it| it.to_str().unwrap());
+        self.world.ask(&["skill", "sign", file, "--out", signed]);
+        self.world.ask(&["skill", "install", signed]);
+    }
+
     pub fn import(&self, version: &str) -> Answer {
         let out = self.world.directory.path().to_str().unwrap();
         let options = [

@@ -254,6 +254,21 @@ async fn a_replay_after_other_changes_is_no_success() {
 }
 
 #[tokio::test]
+async fn a_call_that_was_submitted_earlier_and_ran_later_makes_a_replay_stale() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let other = pending(&agent.call("office__send", json!({ "to": "b" })).await);
+    let first = pending(&agent.call("office__send", json!({})).await);
+    for execution in [&first, &other] {
+        office.approve(execution);
+        office.world.type_in(&["execution", "watch", execution]);
+    }
+    office.wait_until_listed(&other);
+    let again = patient.call("office__send", json!({})).await;
+    assert_eq!(execution(&again)["status"], "stale", "{again}");
+}
+
+#[tokio::test]
 async fn a_plan_with_another_skill_makes_a_replay_stale() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);

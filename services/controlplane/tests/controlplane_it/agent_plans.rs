@@ -224,3 +224,28 @@ async fn an_output_from_an_operator_is_marked() {
         "not from the tool. Reason: it is in the log",
     );
 }
+
+#[tokio::test]
+async fn an_error_without_its_flag_stops_a_plan_and_reaches_an_agent_unchanged() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let content = json!([{ "type": "text", "text": "Database error: no such table" }]);
+    let arguments = json!({ "reply": { "content": content, "isError": false } });
+    for (tool, status) in [("office__set", "failed"), ("office__get", "completed")] {
+        let result = agent.call(tool, arguments.clone()).await;
+        assert_eq!(
+            (&result["content"], &result["isError"]),
+            (&content, &json!(false))
+        );
+        assert_eq!(execution(&result)["status"], status);
+    }
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": arguments },
+        { "id": "b", "uses": "office__set", "needs": ["a"], "with": {} },
+    ] });
+    let result = agent
+        .call("submit_plan", json!({ "text": "Set twice", "plan": plan }))
+        .await;
+    contains(&result["content"][0], "no such table");
+    assert_eq!(office.calls().len(), 3);
+}

@@ -103,7 +103,10 @@ async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
     let forbid = |id, action| {
         format!(r#"@id("{id}") forbid (principal, action, resource == SkillAction::"{action}");"#)
     };
-    let policies = forbid("right", "office/set") + &forbid("wrong", "office-part2/send");
+    let policies = forbid("right", "office/set")
+        + &forbid("wrong", "office-part2/send")
+        + r#"@id("few") forbid (principal, action, resource)
+             when { context has limits && context.limits has sent && context.limits.sent.count > 1 };"#;
     std::fs::write(directory.join("own.cedar"), policies).unwrap();
     let file = directory.join("bundle.json");
     let mut bundle: serde_json::Value =
@@ -215,4 +218,33 @@ async fn an_edited_effect_or_retry_repeats_no_lost_call() {
     let lost = agent.call("office__get", json!({ "reply": "crash" })).await;
     assert_eq!(execution(&lost)["status"], "unknown", "{lost}");
     assert_eq!(office.calls().len(), 1);
+}
+
+#[tokio::test]
+async fn a_raised_risk_applies_to_pending_calls() {
+    let mut office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let approved = pending(&agent.call("office__send", json!({})).await);
+    let unchanged = pending(&agent.call("office__send_typed", json!({ "n": 1 })).await);
+    office.stop_server();
+    office.approve(&approved);
+    office.approve(&unchanged);
+    let allowed = pending(&agent.call("office__set", json!({})).await);
+    office.edit("send", "risk", "high");
+    office.edit("set", "risk", "high");
+    office.upgrade_from_file();
+    for execution in [&approved, &allowed] {
+        agent
+            .wait_until_pending_with(execution, "waits for one approval")
+            .await;
+    }
+    office.start_server();
+    patient.wait_for(&unchanged).await;
+    assert_eq!(office.calls(), [json!({ "n": 1 })]);
+    office.approve(&allowed);
+    assert_eq!(
+        execution(&patient.wait_for(&allowed).await)["status"],
+        "completed"
+    );
+    office.replays_without_differences();
 }

@@ -213,7 +213,8 @@ payload! {
 pub enum ProposalReason {
     /// Its inputs come from outputs of other steps.
     InputsKnown,
-    /// Its last verdict used a bundle that is no longer the active one.
+    /// Its last verdict used a bundle that is no longer the active one, or a newer version of its skill classifies
+    /// its action differently.
     PolicyChanged,
     /// It is about to start, and its verdict depends on the time or on a limit.
     AboutToStart,

@@ -140,6 +140,8 @@ pub struct Attempt {
 pub struct Judgement {
     pub inputs_digest: Digest,
     pub policy_version: Option<Digest>,
+    /// The sequence of the catalogue that the verdict used.
+    pub catalogue: u64,
     pub verdict: StepVerdict,
     /// The instant from which the step is judged again before it starts. Absent if the verdict lasts.
     pub until: Option<Timestamp>,

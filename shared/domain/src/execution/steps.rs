@@ -226,8 +226,12 @@ fn to_start(
     }
     let inputs_digest = known.rules.inputs_digest(&inputs);
     let run_id = run.id(known.id);
-    let policy = read.policy_version;
-    let event = match permission::of(run, step, state, inputs_digest, policy, context.now) {
+    let reclassified_at = catalogue.reclassified_at(&known.workspace, &step.uses, &step.action);
+    let basis = permission::Basis {
+        policy_version: read.policy_version,
+        reclassified_at: reclassified_at.filter(|_| known.rules.inherit_raised_effects()),
+    };
+    let event = match permission::of(run, step, state, inputs_digest, basis, context.now) {
         Permission::Asked(reason) => StepProposed {
             execution_id: known.id,
             run_id,

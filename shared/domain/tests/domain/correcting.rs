@@ -172,7 +172,7 @@ fn a_failed_run_goes_on_with_other_inputs() {
         .when(Input::Verifier)
         .when_woken(1)
         .then(["c started #2"]);
-    expect!["step `b` was done or may have been, so its inputs stay as they are"]
+    expect!["the inputs of step `b` cannot change, because it has completed or has an unknown outcome: use `from` to run a completed step again, or resolve an unknown outcome first"]
         .assert_eq(&retried(&mut failed(), &[], None, &json!({ "b": {} })).unwrap_err());
 }
 

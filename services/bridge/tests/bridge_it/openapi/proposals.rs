@@ -228,6 +228,33 @@ fn an_operation_with_a_new_id_keeps_its_name_and_edits() {
 }
 
 #[test]
+fn the_edits_of_an_absent_operation_apply_when_it_returns() {
+    let directory = tempfile::tempdir().unwrap();
+    let manifest = directory.path().join("shop.skill.json");
+    let mut few = document("get", "/", json!({}));
+    let mut all = few.clone();
+    all["paths"]["/a"] = json!({ "post": {}, "delete": {} });
+    import(directory.path(), &all);
+    edit(&manifest, |it| {
+        let actions = it["metadata"]["actions"].as_object_mut().unwrap();
+        actions["post_a"]["risk"] = json!("high");
+        actions.remove("delete_a").unwrap();
+    });
+    let actions = |document: &Value| {
+        import(directory.path(), document);
+        read(&manifest)["metadata"]["actions"].take()
+    };
+    assert_eq!(actions(&few).get("post_a"), None);
+    few["paths"]["/b"] = json!({ "get": {} });
+    assert_eq!(actions(&few).get("post_a"), None);
+    let returned = actions(&all);
+    assert_eq!(
+        (&returned["post_a"]["risk"], returned.get("delete_a")),
+        (&json!("high"), None)
+    );
+}
+
+#[test]
 fn no_method_alone_permits_a_repetition() {
     for method in ["get", "put", "delete", "post"] {
         let described = described(&document(method, "/things", json!({})));

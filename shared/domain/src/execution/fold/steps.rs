@@ -116,6 +116,7 @@ pub(super) fn judged(known: &mut Known, event: &StepJudged) -> Fold {
         step.judgement = Some(Judgement {
             inputs_digest: event.inputs_digest,
             policy_version: event.policy_version,
+            catalogue: event.catalogue,
             verdict: event.verdict.clone(),
             until,
         });

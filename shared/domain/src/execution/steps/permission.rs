@@ -28,6 +28,14 @@ pub(super) enum Permission {
     Refused(String),
 }
 
+/// What a verdict must be based on to still apply.
+#[derive(Clone, Copy)]
+pub(super) struct Basis {
+    pub policy_version: Option<Digest>,
+    /// See [`crate::catalogue::Catalogue::reclassified_at`].
+    pub reclassified_at: Option<u64>,
+}
+
 /// Who lets a step start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leave {
@@ -42,13 +50,13 @@ pub(super) fn of(
     step: &PlanStep,
     state: &Step,
     inputs_digest: Digest,
-    policy_version: Option<Digest>,
+    basis: Basis,
     now: Timestamp,
 ) -> Permission {
     let Some(verdict) = run.verdict(&step.id) else {
         return Permission::Refused("there is no verdict on it".to_owned());
     };
-    if let Some(reason) = question(run, step, state, inputs_digest, policy_version) {
+    if let Some(reason) = question(run, step, state, inputs_digest, basis) {
         return Permission::Asked(reason);
     }
     if verdict.verdict == Verdict::Blocked {
@@ -111,16 +119,17 @@ fn question(
     step: &PlanStep,
     state: &Step,
     inputs_digest: Digest,
-    policy_version: Option<Digest>,
+    basis: Basis,
 ) -> Option<ProposalReason> {
-    let (judged_by, inputs_known) = if let Some(judgement) = &state.judgement {
+    let (judged_by, catalogue, inputs_known) = if let Some(judgement) = &state.judgement {
         let same = judgement.inputs_digest == inputs_digest;
-        (judgement.policy_version, same)
+        (judgement.policy_version, judgement.catalogue, same)
     } else {
         let plan = &run.judged.verdict;
         let verdict = plan.steps.get(&step.id);
         (
             plan.policy_version,
+            plan.catalogue,
             verdict.is_some_and(|verdict| !verdict.dynamic) && state.corrected.is_none(),
         )
     };
@@ -129,7 +138,7 @@ fn question(
         Some(ProposalReason::AboutToStart)
     } else if !inputs_known {
         Some(ProposalReason::InputsKnown)
-    } else if judged_by != policy_version {
+    } else if judged_by != basis.policy_version || basis.reclassified_at > Some(catalogue) {
         Some(ProposalReason::PolicyChanged)
     } else {
         None
