@@ -19,7 +19,7 @@ import httpx2
 import sequences
 from allowances import CLOCKED, NOT_COMPARED, without_additions, without_times
 from approver import Approver
-from clients import WITHIN_S, Outcome, dump, send, send_governed
+from clients import POLL_S, WITHIN_S, Outcome, dump, send, send_governed
 from differences import Report, differences
 from mcp import Client, MCPError
 from mcp.client.stdio import StdioServerParameters, stdio_client
@@ -28,6 +28,7 @@ from sandbox import Sandbox
 from sequences import Edit, Request, Step
 
 METHOD_NOT_FOUND = -32601
+UNAUTHORIZED = 401
 # The SDK's method, the field of its result, and the field that identifies an item.
 LISTINGS = (
     ("list_tools", "tools", "name"),
@@ -74,6 +75,11 @@ class Comparison:
         headers = {"Authorization": f"Bearer {token}"}
         http = await stack.enter_async_context(httpx2.AsyncClient(headers=headers, timeout=WITHIN_S))
         url = f"{os.environ['CONTROL_PLANE_URL']}/mcp"
+        # Each service reloads the file of principals within a second.
+        async with asyncio.timeout(WITHIN_S):
+            for operation in ("action.list", "intent.submit"):
+                while (await http.post(url.replace("/mcp", f"/v1/{operation}"), json={})).status_code == UNAUTHORIZED:
+                    await asyncio.sleep(POLL_S)
         self.governed = [
             await stack.enter_async_context(Client(streamable_http_client(url, http_client=http), mode=mode))
             for mode in ("legacy", "auto")

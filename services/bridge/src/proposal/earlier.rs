@@ -1,5 +1,6 @@
 //! The earlier versions of a skill, which a bridge file keeps for pending calls.
 
+use contracts::ids::{SkillKey, SkillVersion};
 use domain::skill::part_number;
 
 use crate::file::{BridgedSkill, McpServer, Tools};
@@ -9,9 +10,9 @@ use crate::file::{BridgedSkill, McpServer, Tools};
 pub struct Earlier {
     /// These have the current credentials and connection settings.
     pub kept: Vec<BridgedSkill>,
-    /// The versions, such as `shop@1.0.0`, that were imported from another address or command. Their calls must not
+    /// The versions that were imported from another address or command. Their calls must not
     /// reach the replaced server, and may mean something else on the new one.
-    pub dropped: Vec<String>,
+    pub dropped: Vec<(SkillKey, SkillVersion)>,
 }
 
 impl Earlier {
@@ -27,7 +28,7 @@ impl Earlier {
                 |first: &&BridgedSkill| part_number(&first.key, old.key.as_str()).is_some();
             let new = new.or_else(|| current.first().filter(is_part));
             if new.is_some_and(|new| !is_same_server(&old.tools, &new.tools)) {
-                earlier.dropped.push(format!("{}@{}", old.key, old.version));
+                earlier.dropped.push((old.key.clone(), old.version.clone()));
                 continue;
             }
             let mut old = old.clone();

@@ -90,7 +90,7 @@ pub struct Revision {
     pub manifests: Vec<SkillManifest>,
     pub bridge: BridgeFile,
     /// The earlier versions that the bridge file no longer has, because their server was replaced.
-    pub dropped: Vec<String>,
+    pub dropped: Vec<(SkillKey, SkillVersion)>,
     pub proposed: Snapshot,
     /// The differences from the previous files.
     pub changes: Vec<Change>,

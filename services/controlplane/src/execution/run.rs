@@ -105,7 +105,7 @@ pub async fn retry(
     let session = global.session("admin")?;
     let (api, screen) = (&session.api, session.screen);
     let failed = record(api, execution, None).await?.execution;
-    if failed.collected_at.is_some() {
+    if failed.collected_at.is_some() && failed.may_retry == Some(true) {
         let warning =
             "the caller has received this failure, and may already have repeated the request";
         if !may_ask(screen) {
@@ -138,6 +138,11 @@ pub async fn retry(
             // Confirms the steps that were shown, and none that was added since.
             input.confirm = failed.may_have_been_done;
             api.ask(OperationName::ExecutionRetry, &input).await?
+        }
+        Err(refused) if is_in_doubt(&refused) => {
+            let hint = "record what happened with `execution resolve`, or repeat a step with `--confirm <step>`";
+            screen.aside().note("hint", hint);
+            return Err(refused);
         }
         answered => answered?,
     };

@@ -32,6 +32,8 @@ const POLL_MS: u64 = 2_000;
 /// The most characters of corrected arguments that a result quotes.
 const CORRECTION_CHARS_MAX: usize = 4000;
 
+const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps.";
+
 /// Whether an earlier, identical request started the execution.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Replay {
@@ -322,6 +324,15 @@ fn summary(output: &GetOutput) -> Value {
         }
     };
     let steps = steps.map(|step| (step.id.to_string(), state(step)));
+    // The advice to retry is for operators. An agent can only submit again, which runs every step.
+    let mut explanation = output.explanation.clone();
+    for failed in explanation
+        .iter_mut()
+        .flatten()
+        .filter(|it| it.kind == Standing::Failed && is_partial(output))
+    {
+        failed.next = Some(PARTIAL.to_owned());
+    }
     json!({
         "executionId": record.execution_id,
         "status": record.status,
@@ -329,7 +340,7 @@ fn summary(output: &GetOutput) -> Value {
         "riskTier": record.risk_tier,
         "steps": steps.collect::<Map<_, _>>(),
         "outputs": outputs.collect::<Map<_, _>>(),
-        "explanation": output.explanation,
+        "explanation": explanation,
         "findings": record.findings,
     })
 }
@@ -378,6 +389,7 @@ fn failure(output: &GetOutput) -> String {
         lines.push(state(output));
     } else if findings.is_empty() {
         lines.push(state(output));
+        lines.extend(is_partial(output).then(|| PARTIAL.to_owned()));
     } else {
         lines.push("Nothing was done, because of these errors:".to_owned());
         // The caller of one tool knows nothing of steps.

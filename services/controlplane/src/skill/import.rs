@@ -2,12 +2,10 @@
 
 mod credentials;
 mod files;
+mod installation;
 mod report;
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use bridge::{
     file::{McpServer, McpTools, Process, SecretVariable, Setting, Tools},
@@ -19,15 +17,12 @@ use contracts::{
     canonical::reading::Reader,
     ids::{ActionName, SkillKey, SkillVersion},
     manifest::{Optional, SkillManifest},
-    operations::skill::{DisableInput, DisableOutput, SkillStatus},
-    problem::Code,
-    registry::OperationName,
 };
 use serde_json::{Map, Value, json};
-use skills::{review, signature::Validity};
+use skills::review;
 
 use self::{credentials::assignment, files::Files, report::Report};
-use super::{install, signing};
+use super::signing;
 use crate::{failure::Failure, policy::references, session::Global};
 
 #[derive(Debug, clap::Subcommand)]
@@ -155,33 +150,11 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             ))
         }));
     }
-    notes.extend(revision.dropped.iter().map(|version| {
-        Note::general(format!(
-            "the server has changed, so the restarted bridge will not serve `{version}`: cancel its pending calls \
-             and submit them again"
-        ))
-    }));
     if common.install {
         // The files describe what a bridge serves, so a rejected installation must leave them unchanged.
-        sign_and_install(global, &revision.manifests).await?;
+        installation::sign_and_install(global, &revision.manifests).await?;
     }
-    let is_obsolete = |key: &&str| revision.manifests.iter().all(|it| it.skill.key != *key);
-    for key in previous
-        .manifests
-        .values()
-        .map(|it| it.skill.key.as_str())
-        .filter(is_obsolete)
-    {
-        notes.push(Note::general(
-            if common.install && disable_part(global, key).await? {
-                format!("`{key}` has no actions any more, and was disabled")
-            } else {
-                format!(
-                    "`{key}` has no actions any more: if it is installed, run `skill disable {key}`"
-                )
-            },
-        ));
-    }
+    notes.extend(installation::retire(global, &revision, &previous, common.install).await?);
     files.write(&revision, &previous)?;
     if common.install && !revision.changes.is_empty() {
         let unknown = references::of_active(&global.session("admin")?.api).await;
@@ -196,59 +169,6 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     };
     report.print(global);
     Ok(())
-}
-
-async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Result<(), Failure> {
-    let session = global.session("admin")?;
-    let versions = super::all_versions(&session.api).await?.into_iter();
-    let disabled = versions.filter(|it| it.status == SkillStatus::Disabled);
-    let disabled: BTreeSet<_> = disabled
-        .map(|it| format!("{}@{}", it.skill_key, it.version))
-        .collect();
-    for SkillManifest { skill, .. } in manifests {
-        let id = format!("{}@{}", skill.key, skill.version);
-        if disabled.contains(&id) {
-            return Err(Failure::Unsuccessful(format!(
-                "`{id}` is disabled, and an import does not enable it: import without `--install`, then run \
-                 `skill sign` and `skill install`"
-            )));
-        }
-    }
-    for manifest in manifests {
-        let key = signing::publisher_key(global, &manifest.publisher.id)?;
-        let signed = signing::signed(manifest, &key, Validity::default())?;
-        let digest = signed.artifact.digest.clone();
-        let installed = install(&session.api, signed, digest).await;
-        if matches!(&installed, Err(Failure::Refused(it)) if it.code == Code::SkillVersionConflict.as_str())
-        {
-            global.screen().aside().note(
-                "hint",
-                "to install your edits, pass a higher `--skill-version`",
-            );
-        }
-        installed?;
-    }
-    Ok(())
-}
-
-/// Disables a part that no newer version replaces. Returns `false` if it was never installed.
-async fn disable_part(global: &Global, key: &str) -> Result<bool, Failure> {
-    let session = global.session("admin")?;
-    let input = DisableInput {
-        skill_key: key.parse().map_err(anyhow::Error::new)?,
-        disabled_by: session.api.principal.clone(),
-        version: None,
-        reason: Some("a new import has no actions in this part".to_owned()),
-    };
-    match session
-        .api
-        .ask::<DisableOutput>(OperationName::SkillDisable, &input)
-        .await
-    {
-        Ok(_) => Ok(true),
-        Err(Failure::Refused(refusal)) if refusal.status == 404 => Ok(false),
-        Err(failure) => Err(failure),
-    }
 }
 
 async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {

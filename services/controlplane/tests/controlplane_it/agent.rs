@@ -34,8 +34,9 @@ pub struct Office {
     pub world: World,
     /// A call with the argument `slow` waits here twice: when it arrives, and before it responds.
     pub slow_call: Arc<Barrier>,
+    /// The address that imports use.
+    pub url: String,
     calls: Calls,
-    url: String,
     bridge: Process,
     /// Reserves the server's port while the server is down.
     port: TcpSocket,

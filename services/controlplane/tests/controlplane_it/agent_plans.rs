@@ -54,6 +54,8 @@ async fn a_plan_that_ends_early_reports_its_completed_steps() {
             "Completed and not undone: `a-0`, `a-1`.",
         );
         contains(&result["content"][1], r#"{"text":"call 2"}"#);
+        contains(&result["content"][0], "Do NOT submit this plan again");
+        contains(&result["content"][1], "Do NOT submit this plan again");
     }
     assert_eq!(office.calls().len(), 2);
 }

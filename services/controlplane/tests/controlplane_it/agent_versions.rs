@@ -4,7 +4,7 @@ use contracts::canonical::Digest;
 use futures::future::join_all;
 use serde_json::json;
 
-use crate::agent::{Office, execution, pending};
+use crate::agent::{Office, contains, execution, pending};
 
 #[tokio::test]
 async fn an_upgrade_repeats_no_call() {
@@ -247,4 +247,18 @@ async fn a_raised_risk_applies_to_pending_calls() {
         "completed"
     );
     office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_pending_call_reaches_no_other_server() {
+    let mut office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let id = pending(&agent.call("office__send", json!({})).await);
+    office.url.push_str("?tenant=other");
+    office.upgrade();
+    office.restart_bridge().await;
+    office.approve(&id);
+    let result = patient.wait_for(&id).await;
+    contains(&result["content"][0], "SKILL_UNAVAILABLE");
+    assert!(office.calls().is_empty());
 }

@@ -308,7 +308,7 @@ fn earlier_versions_get_new_credentials_and_never_a_replaced_server() {
     let (printed, skills) = import("/b", "https://new.example.com", "token");
     assert_eq!(skills.len(), 1);
     assert_eq!(
-        printed.matches("will not serve `shop@").count(),
+        printed.matches("from another server").count(),
         2,
         "{printed}"
     );

@@ -180,7 +180,7 @@ async fn an_array_in_an_untyped_form_field_is_one_value() {
     let values = parts
         .split("\r\n\r\n")
         .skip(1)
-        .flat_map(|it| it.lines().next());
+        .filter_map(|it| it.lines().next());
     assert_eq!(values.collect::<Vec<_>>(), ["[1,null]", "3", "4"]);
 }
 
