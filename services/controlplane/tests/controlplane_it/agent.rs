@@ -175,8 +175,8 @@ impl Office {
         Self {
             world,
             slow_call,
-            calls,
             url,
+            calls,
             bridge,
             port,
             server,
