@@ -142,7 +142,9 @@ fn placed(screen: Screen, output: &PlaceOutput) -> String {
     let scope = covered(&output.hold);
     if output.placed {
         let held = screen.waiting("held");
-        return format!("{held}  {scope}  nothing new begins, and what is under way ends");
+        return format!(
+            "{held}  {scope}  nothing new begins after one second at most, and running steps finish"
+        );
     }
     let why = reason.as_deref().map(plain);
     let why = why.map_or_else(String::new, |why| format!(": {why}"));

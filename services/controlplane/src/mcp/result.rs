@@ -32,7 +32,7 @@ const POLL_MS: u64 = 2_000;
 /// The most characters of corrected arguments that a result quotes.
 const CORRECTION_CHARS_MAX: usize = 4000;
 
-const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps.";
+const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, including any that were undone.";
 
 /// Whether an earlier, identical request started the execution.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,11 +69,13 @@ impl<'a> Response<'a> {
             self.output.execution.status,
             Status::Failed | Status::Rejected
         );
-        self.with_meta(if is_failed {
+        let mut result = if is_failed {
             failed(self.output)
         } else {
             structured(summary(self.output))
-        })
+        };
+        result.content.extend(self.notes());
+        self.with_meta(result)
     }
 
     /// The result of a tool. The error is the attached server's own.
@@ -118,12 +120,7 @@ impl<'a> Response<'a> {
             )),
             Replay::No | Replay::Yes => {}
         }
-        let steps = self.output.execution.steps.iter().flatten();
-        let notes = steps.filter(|_| is_ended);
-        let notes = notes.flat_map(|step| [self.correction(step), resolution(step)]);
-        result
-            .content
-            .extend(notes.flatten().map(ContentBlock::text));
+        result.content.extend(self.notes());
         Ok(self.with_meta(result))
     }
 
@@ -146,6 +143,18 @@ impl<'a> Response<'a> {
             return Ok(self.with_meta(CallToolResult::success(vec![ContentBlock::text(text)])));
         }
         self.tool_result()
+    }
+
+    /// What approvers and operators have changed in a finished execution.
+    fn notes(&self) -> impl Iterator<Item = ContentBlock> {
+        let record = &self.output.execution;
+        let steps = record
+            .steps
+            .iter()
+            .flatten()
+            .filter(|_| record.status.is_terminal());
+        let notes = steps.flat_map(|step| [self.correction(step), resolution(step)]);
+        notes.flatten().map(ContentBlock::text)
     }
 
     fn with_meta(&self, mut result: CallToolResult) -> CallToolResult {
@@ -381,7 +390,7 @@ fn failure(output: &GetOutput) -> String {
              an identical call returns this message until an operator resolves the execution. Only if you know \
              that the tool has stopped and that nothing happened, {}",
             if is_partial(output) {
-                "submit only the missing steps: this plan's other steps have completed."
+                "submit only the missing steps, including any that were undone: this plan has completed steps."
             } else {
                 "call `cancel_execution` with this id, and then repeat the call."
             }

@@ -220,11 +220,15 @@ async fn an_output_from_an_operator_is_marked() {
     office
         .world
         .ask(&[&["execution", "resolve", id(&unknown), "call"], &done[..]].concat());
-    let result = agent.wait_for(id(&unknown)).await;
-    contains(
-        &result["content"][1],
-        "not from the tool. Reason: it is in the log",
-    );
+    for tool in ["wait_for_result", "get_execution"] {
+        let result = agent
+            .call(tool, json!({ "executionId": id(&unknown) }))
+            .await;
+        contains(
+            &result["content"][1],
+            "not from the tool. Reason: it is in the log",
+        );
+    }
 }
 
 #[tokio::test]
