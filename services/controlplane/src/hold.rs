@@ -1,7 +1,7 @@
 //! `hold place|lift|list`: stops everything new on a bad day, and lets it go on.
 
 use contracts::{
-    hold::{Hold, HoldScope},
+    hold::{EFFECTIVE_WITHIN, Hold, HoldScope},
     ids::{PrincipalId, SkillKey},
     operations::{
         execution::{ListOutput as ExecutionsFound, WaitingFor},
@@ -89,6 +89,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let scope = scope.read()?;
             let input = PlaceInput { scope, reason };
             let output: PlaceOutput = api.ask(OperationName::HoldPlace, &input).await?;
+            tokio::time::sleep(EFFECTIVE_WITHIN).await;
             screen.answer(&output, || placed(screen, &output));
             if let Some(warning) = unknown_actor(api, &output.hold).await {
                 screen.aside().note("warning", &warning);
@@ -142,9 +143,7 @@ fn placed(screen: Screen, output: &PlaceOutput) -> String {
     let scope = covered(&output.hold);
     if output.placed {
         let held = screen.waiting("held");
-        return format!(
-            "{held}  {scope}  nothing new begins after one second at most, and running steps finish"
-        );
+        return format!("{held}  {scope}  no new steps start, and running steps finish");
     }
     let why = reason.as_deref().map(plain);
     let why = why.map_or_else(String::new, |why| format!(": {why}"));

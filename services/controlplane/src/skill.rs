@@ -357,6 +357,7 @@ async fn disable(
         reason,
     };
     let output: DisableOutput = session.api.ask(OperationName::SkillDisable, &input).await?;
+    tokio::time::sleep(contracts::hold::EFFECTIVE_WITHIN).await;
     let screen = session.screen;
     screen.answer(&output, || {
         let version = output.version.as_ref().map(|version| format!("@{version}"));

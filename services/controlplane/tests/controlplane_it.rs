@@ -9,6 +9,8 @@
 
 #[path = "controlplane_it/agent.rs"]
 mod agent;
+#[path = "controlplane_it/agent_budgets.rs"]
+mod agent_budgets;
 #[path = "controlplane_it/agent_calls.rs"]
 mod agent_calls;
 #[path = "controlplane_it/agent_listing.rs"]

@@ -53,7 +53,7 @@ use crate::{
 };
 
 /// The maximum age of the catalogue's confirmation when a step starts.
-const FACTS_AGE_MAX: Duration = Duration::from_secs(1);
+const FACTS_AGE_MAX: Duration = contracts::hold::EFFECTIVE_WITHIN;
 
 /// The maximum age of a confirmation that is shared with others. It leaves some time for the append.
 const FACTS_SHARED_FOR: Duration = Duration::from_millis(500);

@@ -83,7 +83,7 @@ impl Decide<Execution> for Counting {
         let workspace = &known.workspace;
         let counts: Vec<Digest> = slots.iter().map(|slot| slot.digest).collect();
         // A plan takes nothing, so any replica is good enough for a look at its limits.
-        let takes = known.run().is_some();
+        let takes = known.steps().is_some();
         let _alone = if takes {
             self.alone(&counts).await
         } else {

@@ -1,6 +1,6 @@
 //! Holds: while one is placed, nothing new begins of what it covers.
 
-use std::{borrow::Cow, fmt, str::FromStr};
+use std::{borrow::Cow, fmt, str::FromStr, time::Duration};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -20,6 +20,9 @@ pub const REASON_CHARS_MAX: usize = 1000;
 /// The most executions that go on each second after a hold is lifted. That is more than one machine
 /// runs, and few enough that their wake-ups do not push all others aside.
 pub const PER_SECOND_MAX: u32 = 1000;
+
+/// The time after which no executor starts a step without knowing of a new hold, policy or disabled skill.
+pub const EFFECTIVE_WITHIN: Duration = Duration::from_secs(1);
 
 /// What a hold covers. Written as `all`, `actor:<id>`, `publisher:<id>` or `skill:<key>`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -10,6 +10,7 @@
 //! * `state`, `step`: the states of an execution and of its steps; `reading`: what a state says
 //! * `fold`: the events that are legal in a state
 //! * `held`: the steps that wait for holds
+//! * `reservation`: a step's share of budgets
 //! * `context`: what the executor's decisions depend on apart from the state
 //!
 //! Deciding the same input again on the resulting state yields nothing, so redelivery is
@@ -28,12 +29,14 @@ mod context;
 mod fold;
 mod held;
 mod reading;
+mod reservation;
 mod state;
 mod step;
 mod undoing;
 
 pub use self::{
     planning::DRAFTS_MAX,
+    reservation::Reservations,
     state::{Caller, Corruption, Execution, Judged, Known, Retried, Run, Stage, Stop, Verified},
     step::{Attempt, Block, Doubt, Judgement, Step, StepState, idempotency_key},
 };

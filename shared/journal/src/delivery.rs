@@ -90,6 +90,8 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
                 &[
                     EventName::PlanVerificationRequested,
                     EventName::IncidentResolved,
+                    // Releases the budgets of steps that never ran.
+                    EventName::ExecutionFailed,
                 ],
             ),
             (Purpose::Steps, &[EventName::StepProposed]),

@@ -109,7 +109,7 @@ pub(crate) fn judge_finally(
     judge(Some(engine), plan_facts, step_id, step, false)
 }
 
-fn first(engine: Option<&Engine>, facts: &Facts, planned: &PlanStep) -> StepVerdict {
+pub(crate) fn first(engine: Option<&Engine>, facts: &Facts, planned: &PlanStep) -> StepVerdict {
     let Some(step) = facts.steps.get(&planned.id) else {
         return StepVerdict {
             verdict: Verdict::Blocked,

@@ -3,10 +3,12 @@
 //!
 //! * [`executions`]: verdicts on plans and steps
 //! * `ledger`: the limits that they look at and take from
+//! * `forecast`: how the steps of one plan add up in those limits
 //! * `claims`: what a new skill may not take from others
 
 mod claims;
 pub mod executions;
+mod forecast;
 pub(crate) mod ledger;
 
 use std::{

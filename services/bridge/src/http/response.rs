@@ -4,6 +4,7 @@ use std::io::Read;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::canonical::reading::{Reader, text};
+use encoding_rs::Encoding;
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use reqwest::{
     Client, Request, StatusCode,
@@ -144,10 +145,11 @@ fn decoded(bytes: &[u8], media_type: &str) -> Option<String> {
         None | Some("utf-8" | "utf8" | "us-ascii") => String::from_utf8(bytes.to_vec()).ok(),
         Some("iso-8859-1" | "latin1") => Some(latin1(bytes)),
         Some("utf-16") => text::decoded(bytes).ok().map(Into::into),
-        Some("utf-16le" | "utf-16be") if matches!(bytes, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]) => {
-            text::decoded(bytes).ok().map(Into::into)
+        Some(label) => {
+            let (text, _, has_errors) =
+                Encoding::for_label_no_replacement(label.as_bytes())?.decode(bytes);
+            (!has_errors).then(|| text.into_owned())
         }
-        Some(_) => None,
     }
 }
 

@@ -18,8 +18,8 @@ pub struct Args {
     step: StepId,
     #[command(flatten)]
     what: What,
-    /// With `--done`, the step's output: a file, `-` for standard input, or JSON (default: `{}`). It must match
-    /// the action's output schema: `status`, `headers` and `body` for an HTTP operation
+    /// With `--done`, the step's output: a file, `-` for standard input, or JSON. It must match the action's
+    /// output schema. It is optional if no other step has a binding or a condition
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
     output: Option<String>,
     /// How you know, for the record

@@ -67,7 +67,7 @@ pub fn tools() -> [Tool; 5] {
         Tool::new(
             PREVIEW,
             "Return the policy verdict for a plan without running it: allowed, requires approval, or \
-             blocked. Steps that together exceed a budget are denied only when the plan runs.",
+             blocked. The steps are added up in budgets, except those after a condition or a wait.",
             plan(),
         )
         .with_annotations(reads()),

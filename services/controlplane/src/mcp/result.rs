@@ -120,6 +120,11 @@ impl<'a> Response<'a> {
             )),
             Replay::No | Replay::Yes => {}
         }
+        if self.has_output_schema && has_omitted_output(self.output) {
+            (result.is_error, result.structured_content) = (Some(true), None);
+            let note = "SUCCEEDED WITHOUT OUTPUT: the call took effect, but its response was lost. Do not repeat it.";
+            result.content.insert(0, ContentBlock::text(note));
+        }
         result.content.extend(self.notes());
         Ok(self.with_meta(result))
     }
@@ -278,6 +283,13 @@ fn resolution(step: &StepSummary) -> Option<String> {
          not from the tool. Reason: {reason}",
         step.id
     ))
+}
+
+/// Returns whether an operator confirmed the effect of a call without supplying its output.
+fn has_omitted_output(output: &GetOutput) -> bool {
+    let mut steps = output.execution.steps.iter().flatten();
+    let value = call_values(output).and_then(|values| values.output.as_ref());
+    value == Some(&json!({})) && steps.any(|step| resolution(step).is_some())
 }
 
 /// Returns whether an effect may have happened without any response from the tool. A tool that reported an

@@ -206,6 +206,57 @@ async fn the_approver_of_a_compensation_sees_the_error_of_the_tool() {
 }
 
 #[tokio::test]
+async fn an_operator_supplies_an_output_only_if_a_step_reads_it() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let resolve = |id: &str, step: &str| {
+        let words = [
+            "execution",
+            "resolve",
+            id,
+            step,
+            "--done",
+            "--reason",
+            "logged",
+        ];
+        office.world.type_in(&words)
+    };
+    let crash = || agent.call("office__set", json!({ "reply": "crash" }));
+    assert_eq!(resolve(id(&crash().await), "call").code, 0);
+    let resolved = crash().await;
+    assert_eq!(execution(&resolved)["status"], "completed");
+    contains(&resolved["content"][2], "took effect");
+
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": { "reply": "crash" } },
+        { "id": "b", "uses": "office__set", "with": { "seen": { "$from": "/steps/a/output/text" } } },
+    ] });
+    let unknown = agent
+        .call(
+            "submit_plan",
+            json!({ "text": "Set it twice", "plan": plan }),
+        )
+        .await;
+    let rejected = resolve(id(&unknown), "a");
+    assert!(rejected.err.contains("/output/text"), "{}", rejected.err);
+    assert_eq!(office.calls().len(), 2);
+
+    let (eager, arguments) = (office.agent(0).await, json!({ "reply": "crash" }));
+    let typed = pending(&eager.call("office__send_typed", arguments.clone()).await);
+    eager.wait_until_pending_with(&typed, "waits for").await;
+    office.approve(&typed);
+    agent.wait_for(&typed).await;
+    assert_eq!(resolve(&typed, "call").code, 0);
+    let resolved = agent.call("office__send_typed", arguments).await;
+    assert_eq!(
+        (&resolved["isError"], &resolved["structuredContent"]),
+        (&json!(true), &Value::Null)
+    );
+    contains(&resolved["content"][0], "SUCCEEDED WITHOUT OUTPUT");
+    office.replays_without_differences();
+}
+
+#[tokio::test]
 async fn an_output_from_an_operator_is_marked() {
     let office = Office::open().await;
     let agent = office.patient_agent().await;

@@ -404,7 +404,7 @@ fn completed(known: &mut Known, event: &ExecutionCompleted) -> Fold {
 }
 
 fn failed(known: &mut Known, event: &ExecutionFailed) -> Fold {
-    let (run, run_id, never_begun) = match &known.stage {
+    let (mut run, run_id, never_begun) = match &known.stage {
         Stage::Running(run) if run.in_flight() => {
             return Err("a step is still under way".to_owned());
         }
@@ -441,6 +441,11 @@ fn failed(known: &mut Known, event: &ExecutionFailed) -> Fold {
             }
         }
     };
+    if Rules::of(event.rules).is_some_and(Rules::release_unused_budgets) {
+        for step in run.iter_mut().flat_map(|run| run.steps.values_mut()) {
+            step.release_unused_budgets();
+        }
+    }
     known.stage = Stage::Failed {
         stop,
         run,

@@ -179,6 +179,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later release the budgets that a failed run reserved for steps that it never sent.
+    pub(crate) const fn release_unused_budgets(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 2 and later stop a run once its execution has this many events.
     pub(crate) const fn events_max(self) -> u64 {
         if self.0 < 2 { u64::MAX } else { EVENTS_MAX }

@@ -17,7 +17,7 @@ use contracts::{
 };
 use serde_json::Value;
 
-use super::rules::Rules;
+use super::{reservation::Reservations, rules::Rules};
 use crate::binding::Given;
 
 /// The code of an attempt that was not sent because a skill or policy changed while its start was
@@ -53,6 +53,7 @@ pub struct Step {
     pub tries: u32,
     /// The answer to the last proposal, if there was one.
     pub judgement: Option<Judgement>,
+    pub reservations: Reservations,
     /// The last block of the step, either open or passed by enough votes.
     pub block: Option<Block>,
     /// Number of times that the step was blocked, over all runs.
@@ -167,8 +168,19 @@ impl Step {
     /// The number of tries after an attempt failed with this code. An attempt that was never sent
     /// is not a try.
     pub(super) fn tries_after(&self, code: &str, unsent: bool) -> u32 {
-        let is_none = unsent || code == FACTS_CHANGED;
-        self.tries.saturating_sub(u32::from(is_none))
+        self.tries
+            .saturating_sub(u32::from(is_unsent(code, unsent)))
+    }
+
+    /// Releases the step's share of budgets if it had no effect. Its verdict then no longer allows it to start.
+    pub(super) fn release_unused_budgets(&mut self) {
+        let has_effect = self.output().is_some() || self.report.is_some();
+        if !has_effect
+            && self.reservations.release_if_unused(self.attempts)
+            && let Some(judgement) = &mut self.judgement
+        {
+            judgement.until = Some(Timestamp::from_millis(0));
+        }
     }
 
     /// The output, if the step is completed.
@@ -211,6 +223,7 @@ impl Step {
             attempts: 0,
             tries: 0,
             judgement: None,
+            reservations: Reservations::default(),
             block: None,
             blocks: 0,
             tokens: BTreeMap::new(),
@@ -362,6 +375,11 @@ impl Step {
             .as_ref()
             .filter(|block| !block.is_passed() && self.state == StepState::Pending)
     }
+}
+
+/// Returns whether an attempt that failed with this code and `unsent` flag never reached a worker or tool.
+pub(super) fn is_unsent(code: &str, unsent: bool) -> bool {
+    unsent || code == FACTS_CHANGED
 }
 
 /// The key under which the effect of a step happens at most once: the same for every attempt,

@@ -67,7 +67,7 @@ pub fn standings(engine: &Engine, mut steps: Vec<PastStep>) -> Standings {
             Verdict::Autonomous | Verdict::Assist | Verdict::Blocked => None,
         };
         if let Some(leave) = leave {
-            let taker = Taker::new(step.execution, &step.id, Digest::of(b""));
+            let taker = Taker::new(step.execution, &step.id, Digest::of(b""), 0);
             ledger.take(engine, &plan.actor, &facts, *at, &taker, leave);
         }
         standings.insert((step.execution, step.id), facts.limits);

@@ -16,8 +16,9 @@ use serde::{Deserialize, Serialize};
 use super::Slot;
 use crate::flow;
 
-/// The number of steps that a total remembers. A verdict is lost only if its process dies, and is then given
-/// again within seconds. A step that is forgotten by then counts twice, which is never too few.
+/// The number of steps that a total remembers, or more if they all belong to one execution. A verdict is lost
+/// only if its process dies, and is then given again within seconds. A forgotten step counts twice and cannot be
+/// released, so a total is never too low.
 const LAST_MAX: usize = 32;
 
 /// The number of hexadecimal digits by which a total remembers a step.
@@ -35,6 +36,11 @@ pub struct Total {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Counted {
     step: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    execution: Option<ExecutionId>,
+    /// The step's own part of the sum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    share: Option<Amount>,
     /// Everything up to this step.
     #[serde(flatten)]
     tally: Tally,
@@ -49,19 +55,26 @@ pub struct Untold(pub Vec<Slot>);
 
 /// A step as totals remember it. With other inputs it is another step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Taker(String);
+pub struct Taker {
+    execution: ExecutionId,
+    digits: String,
+}
 
 impl Taker {
-    pub(crate) fn new(execution: ExecutionId, step: &StepId, inputs: Digest) -> Self {
-        let execution = execution.to_string();
-        let parts = [
-            execution.as_bytes(),
-            step.as_str().as_bytes(),
-            inputs.bytes(),
-        ];
-        let mut digits = Digest::of_parts(parts).to_string();
+    /// `reservation` is the number that [`domain::execution::Reservations`] assigns.
+    pub(crate) fn new(
+        execution: ExecutionId,
+        step: &StepId,
+        inputs: Digest,
+        reservation: u32,
+    ) -> Self {
+        let (id, number) = (execution.to_string(), reservation.to_be_bytes());
+        let parts = [id.as_bytes(), step.as_str().as_bytes(), inputs.bytes()];
+        // Totals of released versions name a step without a number.
+        let number = (reservation > 0).then_some(number.as_slice());
+        let mut digits = Digest::of_parts(parts.into_iter().chain(number)).to_string();
         digits.truncate(DIGITS);
-        Self(digits)
+        Self { execution, digits }
     }
 }
 
@@ -89,18 +102,37 @@ impl Total {
             return false;
         }
         self.tally = plus(&self.tally, step);
-        if self.last.len() >= LAST_MAX {
-            self.last.remove(0);
-        }
+        let execution = Some(taker.execution);
+        let mut excess = (self.last.len() + 1).saturating_sub(LAST_MAX);
+        self.last.retain(|counted| {
+            let is_forgotten = excess > 0 && counted.execution != execution;
+            excess -= usize::from(is_forgotten);
+            !is_forgotten
+        });
         self.last.push(Counted {
-            step: taker.0.clone(),
+            step: taker.digits.clone(),
+            execution,
+            share: step.amount.clone(),
             tally: self.tally.clone(),
         });
         true
     }
 
+    /// Subtracts a step that had no effect. Returns false if the total does not remember it, so a repeated
+    /// release changes nothing.
+    pub(crate) fn release(&mut self, taker: &Taker) -> bool {
+        let Some(index) = self.last.iter().position(|it| it.step == taker.digits) else {
+            return false;
+        };
+        self.tally = minus(&self.tally, self.last.remove(index).share.as_ref());
+        true
+    }
+
     fn of(&self, taker: &Taker) -> Option<&Tally> {
-        let counted = self.last.iter().find(|counted| counted.step == taker.0);
+        let counted = self
+            .last
+            .iter()
+            .find(|counted| counted.step == taker.digits);
         counted.map(|counted| &counted.tally)
     }
 }
@@ -119,6 +151,23 @@ fn plus(tally: &Tally, step: &StepFacts) -> Tally {
     }
 }
 
+/// An unknown sum stays unknown while any step counts.
+fn minus(tally: &Tally, share: Option<&Amount>) -> Tally {
+    let count = tally.count.saturating_sub(1);
+    if count == 0 {
+        return Tally::default();
+    }
+    let amount = tally.amount.as_ref().map(|sum| Amount {
+        minor: sum.minor.saturating_sub(share.map_or(0, |it| it.minor)),
+        currency: sum.currency.clone(),
+    });
+    Tally {
+        count,
+        amount,
+        unsummed: tally.unsummed,
+    }
+}
+
 fn add(sum: &Amount, amount: &Amount) -> Option<Amount> {
     let minor = sum.minor.checked_add(amount.minor)?;
     (sum.currency == amount.currency).then(|| Amount {
@@ -128,6 +177,6 @@ fn add(sum: &Amount, amount: &Amount) -> Option<Amount> {
 }
 
 /// True if the step moves money, and nobody can tell how much.
-fn moves_unknown(step: &StepFacts) -> bool {
+pub(crate) fn moves_unknown(step: &StepFacts) -> bool {
     step.amount.is_none() && (flow::moves_money(step) || !step.unread_amount.is_empty())
 }

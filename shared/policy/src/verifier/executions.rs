@@ -21,7 +21,7 @@ use domain::{
     },
 };
 
-use super::{Judge, ledger::Ledger};
+use super::{Judge, forecast, ledger::Ledger};
 use crate::{
     ENGINE_VERSION, facts, judge,
     limits::total::{Taker, Totals, Untold},
@@ -85,6 +85,9 @@ impl Judge {
         totals: &Totals,
     ) -> Result<Decision, Untold> {
         let mut ledger = Ledger::new(totals);
+        if let Some(known) = state.known() {
+            self.release(known, catalogue, &mut ledger);
+        }
         let events = self.judged(state, catalogue, now, Record::Nothing, &mut ledger);
         let totals = ledger.changed()?;
         Ok(Decision { events, totals })
@@ -102,6 +105,19 @@ impl Judge {
     ) -> Vec<Event> {
         let mut ledger = Ledger::default();
         self.judged(state, catalogue, now, Record::of(recorded), &mut ledger)
+    }
+
+    /// Subtracts the execution's released reservations from the totals that still contain them.
+    fn release(&self, known: &Known, catalogue: &Catalogue, ledger: &mut Ledger) {
+        for (id, step) in known.steps().into_iter().flatten() {
+            if let Some((number, verdict)) = step.reservations.released()
+                && let Some(judged) = known.judged()
+                && let Some(engine) = self.active(&known.workspace, catalogue)
+            {
+                let taker = Taker::new(known.id, id, verdict.inputs_digest, number);
+                ledger.release(&engine, &judged.verdict.facts.actor, verdict, &taker);
+            }
+        }
     }
 
     fn judged(
@@ -178,7 +194,11 @@ impl Judging<'_> {
             ) {
                 Ok(facts) => {
                     let engine = judge.active(&known.workspace, catalogue);
-                    let facts = ledger.plan(engine.as_deref(), as_recorded(facts), now, record);
+                    let mut facts = ledger.plan(engine.as_deref(), as_recorded(facts), now, record);
+                    if let (Some(engine), Some(scratch)) = (&engine, ledger.scratch()) {
+                        let plan = &compiled.plan;
+                        forecast::accumulate(engine, scratch, known.id, plan, &mut facts, now);
+                    }
                     let judgement = judge::judge_plan(engine.as_deref(), &facts, &compiled.plan);
                     PlanAnswer {
                         facts,
@@ -245,7 +265,12 @@ impl Judging<'_> {
         };
         let engine = judge.active(&known.workspace, catalogue);
         let actor = &judged.verdict.facts.actor;
-        let taker = Taker::new(known.id, proposed.step, proposed.inputs_digest);
+        let taker = Taker::new(
+            known.id,
+            proposed.step,
+            proposed.inputs_digest,
+            proposed.reservation(),
+        );
         let recorded = record.map(|event| &event.facts);
         let facts = match &engine {
             Some(engine) => ledger.step(engine, actor, facts, now, Some(&taker), recorded),

@@ -1,13 +1,13 @@
 //! The limits that a decision looks at and takes from.
 //!
 //! The verdict on a plan only looks. The verdict that lets a step start takes, so what people do not approve
-//! never counts.
+//! never counts. A step that was never sent is released when its run fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
-    events::verifier::PlanVerified,
+    events::verifier::{PlanVerified, StepJudged},
     facts::{Actor, Facts, StepFacts},
     limit::LimitStanding,
     time::Timestamp,
@@ -51,10 +51,18 @@ impl Ledger {
     /// The totals that the decision changes. Fails if it needed others than it was given.
     pub fn changed(mut self) -> Result<Totals, Untold> {
         if !self.untold.0.is_empty() {
+            self.untold.0.sort_unstable();
+            self.untold.0.dedup();
             return Err(self.untold);
         }
         self.totals.retain(|count, _| self.changed.contains(count));
         Ok(self.totals)
+    }
+
+    /// A copy for predictions, or `None` if totals are missing. Its changes are never stored.
+    pub fn scratch(&self) -> Option<Self> {
+        let is_loaded = self.untold.0.is_empty() && !self.totals.is_empty();
+        is_loaded.then(|| Self::new(&self.totals))
     }
 
     /// Adds to each step of a plan how it would stand if it were the next to start.
@@ -156,5 +164,22 @@ impl Ledger {
             }
         }
         counts
+    }
+
+    /// Releases what a verdict reserved. A limit that the bundle no longer defines in the same way is skipped.
+    pub fn release(&mut self, engine: &Engine, actor: &Actor, verdict: &StepJudged, taker: &Taker) {
+        let limits = engine.limits.iter();
+        for (name, limit) in limits.filter(|(name, _)| verdict.counts.contains(*name)) {
+            let Ok(slot) = engine.slot(name, limit, actor, &verdict.facts, verdict.judged_at)
+            else {
+                continue;
+            };
+            match self.totals.get_mut(&slot.digest) {
+                Some(total) => self
+                    .changed
+                    .extend(total.release(taker).then_some(slot.digest)),
+                None => self.untold.0.push(slot),
+            }
+        }
     }
 }

@@ -300,3 +300,147 @@ async fn an_assisted_run_takes_nothing_by_itself() {
     );
     is_replayed(&world).await;
 }
+
+/// A list of coupons for one customer. If `is_later`, the list follows a step that no budget covers.
+fn coupons(count: usize, is_later: bool) -> Value {
+    let list = json!({
+        "id": "pay", "uses": "shop/coupon", "forEach": vec![0; count], "with": { "customer": { "id": "ann" } },
+        "needs": if is_later { json!(["first"]) } else { json!([]) },
+    });
+    let first =
+        json!({ "id": "first", "uses": "orders/refund", "with": refund(1)["steps"][0]["with"] });
+    json!({ "steps": if is_later { json!([first, list]) } else { json!([list]) } })
+}
+
+fn shop_worker() -> Worker {
+    let worker = worker().answers("first", json!({ "refundId": "R-1" }));
+    (0..4).fold(worker, |it, item| {
+        it.answers(&format!("pay-{item}"), json!({}))
+    })
+}
+
+async fn coupon_world(most: u32) -> World {
+    let policies = format!(
+        r#"@id("all") permit (principal, action, resource);
+@id("few") forbid (principal, action, resource in Skill::"shop")
+unless {{ context has limits.coupons && context.limits.coupons.count <= {most} }};"#
+    );
+    let limits = json!({ "coupons": { "of": ["shop"], "by": ["customer"], "per": "month" } });
+    world(&policies, &limits).await
+}
+
+async fn status_of(world: &mut World, number: u128, draft: Value) -> Status {
+    let id = world.submit(number, "do it", Some(draft)).await;
+    world.rest(id, shop_worker()).await;
+    world.execution(id).await.status().unwrap()
+}
+
+#[tokio::test]
+async fn parallel_steps_that_exceed_a_budget_are_rejected_together() {
+    let mut world = coupon_world(3).await;
+    assert_eq!(
+        status_of(&mut world, 1, coupons(4, false)).await,
+        Status::Rejected
+    );
+    assert_eq!(
+        status_of(&mut world, 2, coupons(3, false)).await,
+        Status::Completed
+    );
+    assert_eq!(
+        status_of(&mut world, 3, coupons(1, false)).await,
+        Status::Rejected
+    );
+    is_replayed(&world).await;
+}
+
+#[tokio::test]
+async fn a_preview_adds_up_later_steps_unless_they_have_a_condition() {
+    let mut world = coupon_world(3).await;
+    let mut conditional = coupons(4, true);
+    conditional["steps"][1]["when"] = json!("steps.first.output.refundId == 'R-2'");
+    for (key, draft, expected) in [
+        ("too many", coupons(4, true), Status::Rejected),
+        ("enough", coupons(3, true), Status::Completed),
+        ("conditional", conditional, Status::Completed),
+    ] {
+        let submission = intake::Submission {
+            draft: Some(draft),
+            mode: Mode::Observe,
+            ..crate::world::submission("do it")
+        };
+        let id = world.submit_keyed(key, submission).await;
+        world.rest(id, shop_worker()).await;
+        assert_eq!(world.execution(id).await.status(), Some(expected), "{key}");
+    }
+    assert_eq!(
+        status_of(&mut world, 1, coupons(3, false)).await,
+        Status::Completed
+    );
+    is_replayed(&world).await;
+}
+
+#[tokio::test]
+async fn steps_that_never_start_release_their_budget() {
+    // The second size is more than a total remembers of several executions.
+    for most in [3, 40] {
+        let mut world = coupon_world(most).await;
+        let too_many = coupons(most as usize + 1, true);
+        assert_eq!(status_of(&mut world, 1, too_many).await, Status::Failed);
+        let (_, next) = asked(&mut world, 2, coupon(&json!("ann"))).await;
+        assert!(next.contains("1st `coupon`"), "{next}");
+        is_replayed(&world).await;
+    }
+}
+
+#[tokio::test]
+async fn a_retry_reserves_a_released_budget_again_and_a_sent_call_keeps_its_share() {
+    let limits = json!({ "refunds": { "of": ["orders/refund"], "by": ["actor"], "per": "day" } });
+    for (unsent, expected) in [
+        (
+            true,
+            [
+                "2nd `refund` of `ada` on 2030-06-01, 110.00",
+                "3rd `refund` of `ada` on 2030-06-01, 310.00",
+            ],
+        ),
+        (
+            false,
+            [
+                "3rd `refund` of `ada` on 2030-06-01, 310.00",
+                "2nd `refund` of `ada` on 2030-06-01, 300.00",
+            ],
+        ),
+    ] {
+        let mut world = world(REFUNDS, &limits).await;
+        asked(&mut world, 1, refund(10_000)).await;
+        let id = world.submit(2, "do it", Some(refund(20_000))).await;
+        let failing = Worker::idle().fails("pay", "REJECTED", false);
+        world
+            .rest(
+                id,
+                if unsent {
+                    failing.without_sending()
+                } else {
+                    failing
+                },
+            )
+            .await;
+        // A second wake-up must not release the share again.
+        world.rest(id, Worker::idle()).await;
+        let (_, next) = asked(&mut world, 3, refund(1_000)).await;
+        assert!(next.contains(expected[0]), "{next}");
+        world
+            .ask(id, |known, now| {
+                intake::retry(known, known.run_id().unwrap(), &[], &grace(), None, now)
+            })
+            .await;
+        world.rest(id, worker()).await;
+        let retried = told(&world, id).await;
+        assert!(retried.starts_with("completed"), "{retried}");
+        assert!(
+            retried.lines().last().unwrap().contains(expected[1]),
+            "{retried}"
+        );
+        is_replayed(&world).await;
+    }
+}

@@ -39,6 +39,16 @@ impl Worker {
         self
     }
 
+    /// Marks all failures as calls that were never sent.
+    pub fn without_sending(mut self) -> Self {
+        for outcome in self.0.values_mut().flatten() {
+            if let Outcome::Failed(failure) = outcome {
+                failure.unsent = true;
+            }
+        }
+        self
+    }
+
     pub fn ask(&mut self, step: &StepId) -> Option<Outcome> {
         let answers = self.0.get_mut(step.as_str())?;
         Some(if answers.len() > 1 {

@@ -162,6 +162,7 @@ impl Execution {
         self.gate(recorded)?;
         self.sees_forward(recorded)?;
         self.is_free(recorded, books)?;
+        books.limits.follow(self.id, &recorded.event)?;
         match &recorded.event {
             Event::DraftRequested(event) => self.draft_requested(event),
             Event::PlanDrafted(event) => self.drafted(recorded, event, books),

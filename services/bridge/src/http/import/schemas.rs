@@ -354,9 +354,13 @@ fn is_binary(schema: Node<'_>) -> bool {
         || (is_scalar && encoding.is_none() && schema.get("contentMediaType").is_some())
 }
 
+/// Standard base64, with optional padding and line breaks.
+const BASE64: &str =
+    r"^(?:(?:[A-Za-z0-9+/][\r\n]*){4})*(?:(?:[A-Za-z0-9+/][\r\n]*){2,3}={0,2}[\r\n]*)?$";
+
 /// The schema of a file input.
 pub fn file(description: Option<&str>) -> Value {
-    let usage = "Pass text as a string, or an object with `text` or `base64`.";
+    let usage = "Pass text as a string, or an object with either `text` or `base64`.";
     let description = description.map_or(usage.to_owned(), |it| {
         format!("{} {usage}", shortened(it.trim()))
     });
@@ -364,7 +368,15 @@ pub fn file(description: Option<&str>) -> Value {
     json!({
         "description": description,
         "type": ["string", "object"],
-        "properties": { "text": text, "base64": text, "filename": text, "contentType": text },
+        "properties": {
+            "text": text,
+            "base64": { "type": "string", "pattern": BASE64 },
+            "filename": text,
+            "contentType": text,
+        },
         "additionalProperties": false,
+        "if": { "required": ["base64"] },
+        "then": { "properties": { "text": false } },
+        "else": { "required": ["text"] },
     })
 }

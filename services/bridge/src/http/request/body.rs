@@ -1,6 +1,10 @@
 //! Request bodies: JSON, forms, multipart messages, and raw text or bytes.
 
-use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
+use base64::{
+    Engine as _,
+    alphabet::STANDARD,
+    engine::general_purpose::{GeneralPurpose, NO_PAD},
+};
 use contracts::canonical::Digest;
 use serde_json::{Map, Value};
 
@@ -193,12 +197,16 @@ fn field_parts(format: &BodyFormat, name: &str, value: &Value) -> Result<Vec<Par
     items.map(part).collect()
 }
 
+/// Decodes everything that the schema of a file input accepts.
+const BASE64: GeneralPurpose =
+    GeneralPurpose::new(&STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
+
 /// The content of a file input: a string, or an object with `text` or `base64`.
 fn file(input: &str, value: &Value, declared: Option<&str>) -> Result<Content, String> {
     let field = |name: &str| value.get(name).and_then(Value::as_str);
     let bytes = match (value.as_str().or_else(|| field("text")), field("base64")) {
         (Some(text), None) => text.as_bytes().to_vec(),
-        (None, Some(encoded)) => STANDARD_NO_PAD
+        (None, Some(encoded)) => BASE64
             .decode(encoded.replace(['\r', '\n'], "").trim_end_matches('='))
             .map_err(|error| format!("`{input}` contains invalid base64: {error}"))?,
         (Some(_), Some(_)) | (None, None) => {

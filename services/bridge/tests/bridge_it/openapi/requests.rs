@@ -225,6 +225,38 @@ async fn a_body_has_its_declared_media_type() {
     }
 }
 
+/// The planner checks the schema, so a malformed file never reaches an approver.
+#[tokio::test]
+async fn the_schema_of_a_file_accepts_only_what_can_be_sent() {
+    let document = with_body("image/png", &json!({}));
+    let (api, described) = (Attached::new(&document).await, super::described(&document));
+    let is_valid = |file: &Value| {
+        let schema = &super::action(&described, "run").input;
+        let faults = domain::schema::faults(schema, &json!({ "body": file }));
+        faults.unwrap().is_empty()
+    };
+    for (file, bytes) in [
+        (json!("a"), &b"a"[..]),
+        (json!({ "text": "a", "filename": "a.txt" }), b"a"),
+        (json!({ "base64": "" }), b""),
+        (json!({ "base64": "YWJj\r\nZA==\n" }), b"abcd"),
+        (json!({ "base64": "YR" }), b"a"),
+    ] {
+        assert!(is_valid(&file), "{file}");
+        assert_eq!(api.sent(json!({ "body": file })).await.body, bytes);
+    }
+    for file in [
+        json!({ "filename": "a.txt" }),
+        json!({ "text": "a", "base64": "YQ==" }),
+        json!({ "base64": "_-8=" }),
+        json!({ "base64": "YWJjZ" }),
+        json!({ "base64": "YQ==YQ==" }),
+        json!({ "base64": "data:image/png;base64,YQ==" }),
+    ] {
+        assert!(!is_valid(&file), "{file}");
+    }
+}
+
 #[tokio::test]
 async fn swagger_parameters_become_a_query_and_a_form() {
     let list = |name: &str, place: &str, format: Value| json!({ "name": name, "in": place, "type": "array", "collectionFormat": format });

@@ -22,6 +22,21 @@ fn respond(request: &Recorded) -> axum::response::Response {
             ("content-type", "text/csv; charset=ISO-8859-1"),
             b"M\xfcller",
         ),
+        "windows" => (
+            200,
+            ("content-type", "text/csv; charset=Windows-1252"),
+            b"5 \x80",
+        ),
+        "japanese" => (
+            200,
+            ("content-type", "text/plain; charset=Shift_JIS"),
+            b"\x93\xfa",
+        ),
+        "truncated" => (
+            200,
+            ("content-type", "text/plain; charset=Shift_JIS"),
+            b"\x93",
+        ),
         "broken" => (200, ("content-type", "application/json"), b"{\"a\":"),
         "long" => (
             200,
@@ -80,6 +95,9 @@ async fn bodies_and_headers_are_preserved() {
     for (case, body, encoding) in [
         ("pdf", json!("JVBERv8="), Some("base64")),
         ("latin", json!("Müller"), None),
+        ("windows", json!("5 €"), None),
+        ("japanese", json!("日"), None),
+        ("truncated", json!("kw=="), Some("base64")),
         ("broken", json!("{\"a\":"), None),
         ("long", json!([1_851_234_567_890_123_457_u64]), None),
     ] {

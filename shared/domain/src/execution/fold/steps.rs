@@ -30,7 +30,9 @@ use crate::{
     binding::weight,
     execution::{
         state::{Known, Run, Stage, Stop},
-        step::{Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState},
+        step::{
+            Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState, is_unsent,
+        },
         steps::{leave, missed, ready},
     },
 };
@@ -106,13 +108,14 @@ pub(super) fn proposed(known: &mut Known, version: u64, event: &StepProposed) ->
     }
 }
 
-pub(super) fn judged(known: &mut Known, event: &StepJudged) -> Fold {
+pub(super) fn judged(known: &mut Known, event: &Arc<StepJudged>) -> Fold {
     let until = judged_until(running(known, event.run_id)?, event);
     let step = moving_step(known, event.run_id, &event.step_id)?;
     if let StepState::Proposed { version, .. } = &step.state
         && *version == event.answers
     {
         step.state = StepState::Pending;
+        step.reservations.record_verdict(event);
         step.judgement = Some(Judgement {
             inputs_digest: event.inputs_digest,
             policy_version: event.policy_version,
@@ -467,6 +470,9 @@ pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
     });
     step.over_at = version;
     step.failure = Some(Arc::clone(event));
+    if is_unsent(&event.error_code, event.unsent) {
+        step.reservations.record_unsent_attempt();
+    }
     step.awaits_worker_since = event
         .unsent
         .then(|| step.awaits_worker_since.unwrap_or(event.failed_at));

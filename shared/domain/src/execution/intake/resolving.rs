@@ -86,13 +86,24 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
     if is_agent || (is_requester && asks_people(run, &answer.step)) {
         return Err(Rejection::MayNotResolve(answer.by.id.clone()));
     }
-    if let Some(output) = &answer.output {
+    if let Some(output) = answer
+        .output
+        .as_ref()
+        .filter(|it| !is_omitted(run, &answer.step, it))
+    {
         let findings = misfits(known, step, output, catalogue);
         if !findings.is_empty() {
             return Err(Rejection::OutputInvalid(findings));
         }
     }
     Ok(vec![resolved(known, run, answer, now)])
+}
+
+/// Returns whether an output is empty and no other step can read it. An operator then need not invent one.
+fn is_omitted(run: &Run, id: &StepId, output: &Value) -> bool {
+    let mut steps = run.judged.compiled.plan.steps.iter();
+    let may_read = |step: &PlanStep| step.id != *id && (step.has_bindings() || step.when.is_some());
+    output.as_object().is_some_and(serde_json::Map::is_empty) && !steps.any(may_read)
 }
 
 /// Resumes the execution after a step was resolved, as a retry does. Appends nothing if it cannot be retried,
