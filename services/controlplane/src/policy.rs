@@ -92,7 +92,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let screen = session.screen;
             let unknown = references::warnings(&session.api, &bundle).await;
             for warning in warnings(&bundle, global).into_iter().chain(unknown) {
-                screen.line(&screen.waiting(&warning));
+                screen.line(&screen.waiting(&format!("warning: {warning}")));
             }
             let output = activate(&session.api, bundle).await?;
             screen.answer(&output, || {

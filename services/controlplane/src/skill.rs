@@ -2,6 +2,7 @@
 
 pub mod actions;
 pub mod import;
+mod removed;
 pub mod signing;
 
 use std::{
@@ -30,7 +31,7 @@ use crate::{
     ask::input::InputText,
     failure::{Failure, found},
     screen::{Screen, plain},
-    session::Global,
+    session::{Global, Session},
 };
 
 #[derive(Debug, clap::Subcommand)]
@@ -138,8 +139,8 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let (manifest, digest) = signed.read()?;
             let Review { warnings, .. } = review::review(&manifest);
             remark(session.screen, "warning", &warnings);
-            let output = request_install(&session.api, manifest, digest, lower).await?;
             let screen = session.screen;
+            let output = install_and_warn(&session, manifest, digest, lower).await?;
             screen.answer(&output, || {
                 format!(
                     "{}  {}@{}",
@@ -250,6 +251,20 @@ pub async fn install(
     artifact_digest: String,
 ) -> Result<InstallOutput, Failure> {
     request_install(api, manifest, artifact_digest, None).await
+}
+
+async fn install_and_warn(
+    session: &Session,
+    manifest: SkillManifest,
+    artifact_digest: String,
+    lowering_reason: Option<String>,
+) -> Result<InstallOutput, Failure> {
+    let warning = removed::warning(&session.api, &manifest).await;
+    let output = request_install(&session.api, manifest, artifact_digest, lowering_reason).await?;
+    if let Some(warning) = warning {
+        session.screen.aside().note("warning", &warning);
+    }
+    Ok(output)
 }
 
 async fn request_install(

@@ -74,7 +74,7 @@ async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Prob
             let catalogue = catalogue().await?;
             let mut covered = catalogue.held_from(workspace).into_iter();
             let is_known = covered.any(|it| catalogue.versions(it, key).next().is_some());
-            let detail = format!("there is no skill `{key}`: check it against `skill.list`");
+            let detail = format!("skill `{key}` is not installed");
             is_known
                 .then_some(())
                 .ok_or_else(|| Problem::new(Code::SkillNotFound, detail))

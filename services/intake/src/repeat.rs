@@ -66,7 +66,7 @@ pub(crate) async fn submit(
     trace_id: Option<&str>,
     join: Join,
 ) -> Result<Submitted, Problem> {
-    let (workspace, request) = (&call.principal.workspace, submission.digest());
+    let (workspace, request) = (&call.principal.workspace, submission.join_digest());
     let id = |number| intake::repetition_id(workspace, &call.actor().id, &request, number);
     let aggregate = |number| AggregateId::execution(workspace.clone(), id(number));
     let repetitions = &call.intake.repetitions;
@@ -91,7 +91,12 @@ pub(crate) async fn submit(
                 });
             }
         }
-        let mut submitted = intent::store(call, id(latest + 1), submission, trace_id, true).await?;
+        let stored = intent::store(call, id(latest + 1), submission, trace_id, true).await;
+        let mut submitted = match stored {
+            // A concurrent request with another text took the number.
+            Err(problem) if problem.code == Code::IdempotencyConflict => continue,
+            stored => stored?,
+        };
         repetitions.remember(id(1), latest + 1);
         if submitted.is_new {
             return Ok(submitted);

@@ -22,6 +22,10 @@ pub struct Limit {
     /// is.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub autonomous: bool,
+    /// Whether input values are compared exactly. By default, letter case, whitespace and Unicode forms are
+    /// normalised, so `Ann ` and `ann` share a total.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exact_keys: bool,
 }
 
 /// The time after which a limit begins anew, in the time zone of the bundle.

@@ -167,7 +167,7 @@ codes! {
     RunNotFound = "RUN_NOT_FOUND", 404, "no such run",
         "check `runId` against the one that `execution.get` shows";
     SkillNotFound = "SKILL_NOT_FOUND", 404, "no such skill",
-        "check `skillKey` and `version` against `skill.list`";
+        "check the key and version against the list of installed skills";
     PolicyNotFound = "POLICY_NOT_FOUND", 404, "no such bundle",
         "check `hash` against `policy.list`; without one, a bundle must be active";
     IncidentNotFound = "INCIDENT_NOT_FOUND", 404, "no such incident",
@@ -205,7 +205,7 @@ codes! {
     RetryNotPermitted = "RETRY_NOT_PERMITTED", 409, "a retry would go round a decision",
         "check with `execution explain` which steps remain completed, and submit a new intent for only what is missing";
     MayHaveBeenDone = "MAY_HAVE_BEEN_DONE", 409, "a step may have been done already",
-        "look where its effect would show; then name the step in `confirm` to have it done again";
+        "check whether the step took effect, then resolve it or confirm its repetition";
     NothingToResolve = "NOTHING_TO_RESOLVE", 409, "nobody has to say what became of the step",
         "look at the step with `execution.get`; a retry runs what was never begun";
     AlreadyResolved = "ALREADY_RESOLVED", 409, "something else was said of the step",

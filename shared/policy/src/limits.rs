@@ -23,6 +23,7 @@ use contracts::{
     limit::{InputValue, Limit, Window},
     time::Timestamp,
 };
+use unicode_normalization::UnicodeNormalization as _;
 
 use crate::{engine::Engine, request::resource_id};
 
@@ -36,9 +37,22 @@ pub(crate) const CURRENCY: &str = "currency";
 pub struct Slot {
     /// The name of the count, which nothing else has in its workspace.
     pub digest: Digest,
+    /// The name of the count without normalised keys, if it differs. Released versions stored totals under it.
+    pub exact: Option<Digest>,
     pub per: Window,
     /// The hour, day or month, as a [`contracts::limit::LimitStanding`] says it.
     pub window: String,
+}
+
+impl Slot {
+    /// The count that has this step's exact keys, if it is another one.
+    pub(crate) fn with_exact_keys(&self) -> Option<Self> {
+        self.exact.map(|digest| Self {
+            digest,
+            exact: None,
+            ..self.clone()
+        })
+    }
 }
 
 impl Engine {
@@ -67,12 +81,22 @@ impl Engine {
     ) -> Result<Slot, &'a str> {
         let window = window::of(self.zone, limit.per, now);
         let mut parts = vec!["limit".to_owned(), name.to_owned(), window.clone()];
+        let mut exact_parts = parts.clone();
         for by in &limit.by {
             let value = self.value(by, actor, step).ok_or(by.as_str())?;
-            parts.extend([by.clone(), value]);
+            let is_exact = limit.exact_keys || [ACTOR, SKILL, CURRENCY].contains(&by.as_str());
+            let key = if is_exact {
+                value.clone()
+            } else {
+                normalised(&value)
+            };
+            parts.extend([by.clone(), key]);
+            exact_parts.extend([by.clone(), value]);
         }
+        let digest = |parts: &[String]| Digest::of_parts(parts.iter().map(String::as_bytes));
         Ok(Slot {
-            digest: Digest::of_parts(parts.iter().map(String::as_bytes)),
+            digest: digest(&parts),
+            exact: (exact_parts != parts).then(|| digest(&exact_parts)),
             per: limit.per,
             window,
         })
@@ -97,4 +121,10 @@ impl Engine {
         let kind = self.inputs.get(name)?;
         step.inputs.get(name).filter(|value| value.kind() == *kind)
     }
+}
+
+/// A key in Unicode form NFKC and lower case, with single spaces between its words and none around them.
+fn normalised(key: &str) -> String {
+    let key = key.nfkc().collect::<String>().to_lowercase();
+    key.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -221,6 +221,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
                 by: ["actor".to_owned()].into(),
                 per: Window::Day,
                 autonomous: false,
+                exact_keys: false,
             };
             limits.insert("notes".to_owned(), limit);
         }

@@ -77,12 +77,12 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         match (&output.run_id, output.unresolved.as_deref()) {
             (Some(run), _) => format!("goes on  as run {run}  {status}"),
             (None, None) => {
-                format!("recorded  not resumed: `execution explain` shows whether `execution retry` can resume it  {status}")
+                format!("recorded  the execution stays {status}: `execution explain` shows whether `execution retry` can resume it")
             }
             (None, Some(steps)) => {
                 let steps = steps.iter().map(|step| format!("`{step}`"));
                 let steps = steps.collect::<Vec<_>>().join(", ");
-                format!("recorded  it goes on once {steps} is resolved too  {status}")
+                format!("recorded  the execution stays {status} until {steps} is resolved too")
             }
         }
     });

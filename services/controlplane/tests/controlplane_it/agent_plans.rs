@@ -121,6 +121,11 @@ async fn an_unknown_outcome_can_be_recorded_after_compensation() {
         { "id": "c", "uses": "office__set", "needs": ["b"], "with": { "reply": "crash" } },
     ] });
     let submit = || agent.call("submit_plan", json!({ "text": "Set it", "plan": plan }));
+    let eager = office.agent(0).await;
+    let arguments = json!({ "text": "Set it", "plan": plan });
+    let waiting = pending(&eager.call("submit_plan", arguments).await);
+    eager.wait_until_pending_with(&waiting, "waits for").await;
+    office.approve(&waiting);
     let unknown = submit().await;
     contains(&unknown["content"][0], "submit only the missing steps");
     let kept = agent
@@ -305,4 +310,63 @@ async fn an_error_without_its_flag_stops_a_plan_and_reaches_an_agent_unchanged()
         .await;
     contains(&result["content"][0], "no such table");
     assert_eq!(office.calls().len(), 3);
+}
+
+#[tokio::test]
+async fn a_repeated_plan_joins_the_pending_one_whatever_its_text() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let plan = json!({ "steps": [{ "id": "a", "uses": "office__send", "with": {} }] });
+    let submit = |text| agent.call("submit_plan", json!({ "text": text, "plan": plan }));
+    let (first, second) = tokio::join!(submit("Send it"), submit("Send the message"));
+    let id = pending(&first);
+    assert_eq!(
+        [pending(&second), pending(&submit("Send").await)],
+        [id.as_str(); 2]
+    );
+    agent.wait_until_pending_with(&id, "waits for").await;
+    office.approve(&id);
+    patient.wait_for(&id).await;
+    assert_eq!(office.calls().len(), 1);
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn compensation_requires_approval_only_while_a_write_may_still_be_running() {
+    let office = Office::open().await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    let plan = |tool: &str, reply: Value| {
+        json!({ "text": "Set it", "plan": { "steps": [
+            { "id": "a", "uses": "office__set", "with": {}, "compensate": { "uses": "office__set", "with": {} } },
+            { "id": "b", "uses": tool, "needs": ["a"], "retry": { "maxAttempts": 1 }, "with": { "reply": reply } },
+        ] } })
+    };
+    let error = json!({ "content": [], "isError": true });
+    for arguments in [
+        plan("office__set", error),
+        plan("office__get", json!("crash")),
+    ] {
+        let result = patient.call("submit_plan", arguments).await;
+        contains(&result["content"][0], "It has undone `a`.");
+    }
+    assert_eq!(office.calls().len(), 6);
+
+    let id = pending(
+        &agent
+            .call("submit_plan", plan("office__set", json!("crash")))
+            .await,
+    );
+    agent
+        .wait_until_pending_with(
+            &id,
+            "step `b` has an unknown outcome and may still be running",
+        )
+        .await;
+    assert_eq!(office.calls().len(), 8);
+    office.approve(&id);
+    contains(
+        &patient.wait_for(&id).await["content"][0],
+        "It has undone `a`.",
+    );
+    office.replays_without_differences();
 }

@@ -262,3 +262,20 @@ async fn a_pending_call_reaches_no_other_server() {
     contains(&result["content"][0], "SKILL_UNAVAILABLE");
     assert!(office.calls().is_empty());
 }
+
+#[tokio::test]
+async fn removing_an_action_warns_that_the_earlier_version_still_has_it() {
+    let office = Office::open().await;
+    let file = office.world.directory.path().join("office.skill.json");
+    let mut manifest: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    manifest["metadata"]["actions"]
+        .as_object_mut()
+        .unwrap()
+        .remove("send");
+    std::fs::write(file, manifest.to_string()).unwrap();
+    let imported = office.import("2.0.0");
+    let warning = "plans that name `office@1.0.0` can still call `send`: to prevent that, run `skill disable office --only 1.0.0`";
+    assert!(imported.err.contains(warning), "{}", imported.err);
+    assert!(!office.import("3.0.0").err.contains("can still call"));
+}

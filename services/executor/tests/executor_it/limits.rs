@@ -32,6 +32,7 @@ when {{ context has limits.looks && context.limits.looks.count <= {count} }};"#
         by: ["actor".to_owned()].into(),
         per: Window::Month,
         autonomous: false,
+        exact_keys: false,
     };
     Bundle {
         policies: [("limits.cedar".to_owned(), policies)].into(),

@@ -36,7 +36,7 @@ message! {
         deadline_at: Timestamp,
         /// Returns the execution of the caller's last identical request, instead of a new one, while that
         /// execution is unfinished, or for 24 hours after its end while its result is not collected with
-        /// `execution.caller.report`. Ignored if the request has an idempotency key.
+        /// `execution.caller.report`. With a `draft`, `text` is not compared. Ignored if the request has an idempotency key.
         join: Join,
     }
 

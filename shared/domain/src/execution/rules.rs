@@ -164,6 +164,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later require approval for any compensation while another write has no response.
+    pub(crate) const fn ask_before_undoing_beside_unknown(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later show approvers the error that left an outcome unknown.
     pub(crate) const fn quote_errors_to_approvers(self) -> bool {
         self.0 >= 3

@@ -81,6 +81,8 @@ pub struct Doubt {
     pub since: Timestamp,
     /// The code that the attempt ended with.
     pub code: String,
+    /// True if no tool responded, so the call may still be running. Compensation then requires approval.
+    pub delays_compensation: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]

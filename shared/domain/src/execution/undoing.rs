@@ -10,6 +10,7 @@ use contracts::{
         executor::{StepCompensated, StepSkipped},
     },
     ids::StepId,
+    manifest::Effect,
     plan::PlanStep,
 };
 
@@ -56,8 +57,8 @@ impl Run {
         self.given(id).or(nothing)
     }
 
-    /// Describes the doubt about the step that `step` undoes. Without a person's word, nobody undoes
-    /// what may not have been done, or was done with other inputs than the plan's.
+    /// Describes why the compensation `step` requires approval: the step that it reverses has an unknown outcome
+    /// or corrected inputs, or another write may still be running.
     pub(super) fn doubt_about_undone(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let undone = self.steps.get(id)?;
@@ -75,8 +76,28 @@ impl Run {
             .into_iter()
             .chain(corrected)
             .collect();
-        (!doubts.is_empty())
-            .then(|| format!("step `{id}`, which it undoes, {}", doubts.join(", and ")))
+        let own = (!doubts.is_empty())
+            .then(|| format!("step `{id}`, which it undoes, {}", doubts.join(", and ")));
+        let other = self.unanswered_write([id, &step.id]).map(|other| {
+            format!(
+                "step `{other}` has an unknown outcome and may still be running: check it before `{id}` is undone"
+            )
+        });
+        own.into_iter()
+            .chain(other)
+            .reduce(|own, other| format!("{own}; {other}"))
+    }
+
+    /// A write that may still take effect. It may depend on what a compensation would remove.
+    fn unanswered_write(&self, except: [&StepId; 2]) -> Option<&StepId> {
+        let facts = &self.judged.verdict.facts.steps;
+        let is_write = |id: &StepId| facts.get(id).is_none_or(|it| it.effect != Effect::Read);
+        let unanswered = self.steps.iter().filter(|(_, step)| {
+            let mut doubts = step.doubts.values();
+            doubts.any(|doubt| doubt.delays_compensation)
+        });
+        let mut ids = unanswered.map(|(id, _)| id);
+        ids.find(|id| !except.contains(id) && is_write(id))
     }
 }
 

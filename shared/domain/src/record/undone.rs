@@ -43,7 +43,7 @@ pub(super) fn in_vain(known: &Known) -> Option<String> {
         }
         let why = why_not(step).filter(|_| !undone.doubts.is_empty() && !undone.undone)?;
         Some(format!(
-            "step `{id}` was not undone, so check it and reverse it manually: {why}"
+            "step `{id}` was not undone, so reverse it manually if it took effect: {why}"
         ))
     });
     undoing.next()

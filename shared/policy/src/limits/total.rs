@@ -3,7 +3,7 @@
 //! A total is stored before the verdict of the step that counts in it. If the verdict is lost on the way, the
 //! step is judged again: the total then names it, so it counts once and stands as it did.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
@@ -31,6 +31,9 @@ pub struct Total {
     tally: Tally,
     /// The last steps that counted, the newest last.
     last: Vec<Counted>,
+    /// The counts with other spellings of the key, whose totals are included in this one.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    merged: BTreeSet<Digest>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,6 +121,13 @@ impl Total {
         true
     }
 
+    /// Adds the total of another count, once.
+    pub(crate) fn merge(&mut self, count: Digest, other: &Self) {
+        if other.tally.count > 0 && self.merged.insert(count) {
+            self.tally = sum(&self.tally, &other.tally);
+        }
+    }
+
     /// Subtracts a step that had no effect. Returns false if the total does not remember it, so a repeated
     /// release changes nothing.
     pub(crate) fn release(&mut self, taker: &Taker) -> bool {
@@ -138,14 +148,23 @@ impl Total {
 }
 
 fn plus(tally: &Tally, step: &StepFacts) -> Tally {
-    let sum = match (&tally.amount, &step.amount) {
+    let step = Tally {
+        count: 1,
+        amount: step.amount.clone(),
+        unsummed: moves_unknown(step),
+    };
+    sum(tally, &step)
+}
+
+fn sum(tally: &Tally, other: &Tally) -> Tally {
+    let sum = match (&tally.amount, &other.amount) {
         (Some(sum), Some(amount)) => add(sum, amount),
         (sum, amount) => sum.as_ref().or(amount.as_ref()).cloned(),
     };
     let is_lost = tally.amount.is_some() && sum.is_none();
-    let unsummed = tally.unsummed || is_lost || moves_unknown(step);
+    let unsummed = tally.unsummed || is_lost || other.unsummed;
     Tally {
-        count: tally.count.saturating_add(1),
+        count: tally.count.saturating_add(other.count),
         amount: sum.filter(|_| !unsummed),
         unsummed,
     }

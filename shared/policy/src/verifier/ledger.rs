@@ -17,7 +17,8 @@ use domain::execution::steps::Leave;
 use crate::{
     engine::Engine,
     limits::{
-        total::{Taker, Totals, Untold},
+        Slot,
+        total::{Taker, Total, Totals, Untold},
         window,
     },
 };
@@ -113,11 +114,7 @@ impl Ledger {
             let Ok(slot) = engine.slot(name, limit, actor, &step, now) else {
                 continue;
             };
-            if self.is_complete {
-                self.totals.entry(slot.digest).or_default();
-            }
-            let Some(total) = self.totals.get(&slot.digest) else {
-                self.untold.0.push(slot);
+            let Some(total) = self.total(&slot) else {
                 continue;
             };
             let standing = LimitStanding {
@@ -134,6 +131,29 @@ impl Ledger {
             limits,
             ..step
         }
+    }
+
+    /// The total of a count, including what was stored under its exact keys. Missing totals are requested.
+    fn total(&mut self, slot: &Slot) -> Option<&Total> {
+        if self.is_complete {
+            return Some(self.totals.entry(slot.digest).or_default());
+        }
+        let slots = slot.with_exact_keys().into_iter().chain([slot.clone()]);
+        let missing: Vec<Slot> = slots
+            .filter(|it| !self.totals.contains_key(&it.digest))
+            .collect();
+        if !missing.is_empty() {
+            self.untold.0.extend(missing);
+            return None;
+        }
+        let exact = slot
+            .exact
+            .and_then(|count| Some((count, self.totals.get(&count)?.clone())));
+        let total = self.totals.get_mut(&slot.digest)?;
+        if let Some((count, exact)) = exact {
+            total.merge(count, &exact);
+        }
+        Some(total)
     }
 
     /// Lets a step that starts count in the limits that cover it, and returns their names.

@@ -36,17 +36,19 @@ const COUPONS: &str = r#"
 forbid (principal, action, resource)
 unless { context has limits.coupons && context.limits.coupons.count <= 3 };"#;
 
-async fn world(policies: &str, limits: &Value) -> World {
+fn bundle(policies: &str, limits: &Value) -> contracts::bundle::Bundle {
     let mut document = serde_json::to_value(documents::bundle()).unwrap();
     document["policies"] = json!({ "limits.cedar": policies });
     document["timeZone"] = json!("Europe/Berlin");
     document["inputs"] = json!({ "customer": "string" });
     document["limits"] = limits.clone();
+    serde_json::from_value(document).unwrap()
+}
+
+async fn world(policies: &str, limits: &Value) -> World {
     let mut world = World::new(1).await;
     world.install_skill(shop()).await;
-    world
-        .activate(serde_json::from_value(document).unwrap())
-        .await;
+    world.activate(bundle(policies, limits)).await;
     world
 }
 
@@ -443,4 +445,30 @@ async fn a_retry_reserves_a_released_budget_again_and_a_sent_call_keeps_its_shar
         );
         is_replayed(&world).await;
     }
+}
+
+#[tokio::test]
+async fn spellings_of_a_key_share_a_total_that_includes_their_exact_totals() {
+    let limits = |exact| json!({ "coupons": { "of": ["shop"], "by": ["customer"], "per": "month", "exactKeys": exact } });
+    let policies = COUPONS.replace("<= 3", "<= 9");
+    let mut world = world(&policies, &limits(true)).await;
+    let spellings = [
+        ("Änn B", "1st"),
+        ("änn b", "1st"),
+        ("Änn B", "2nd"),
+        // From here on, keys are normalised.
+        ("Änn B", "4th"),
+        ("Änn B", "5th"),
+        (" A\u{308}nn \u{a0}ｂ", "6th"),
+        ("änn b", "7th"),
+        ("ännb", "1st"),
+    ];
+    for (number, (customer, expected)) in (1..).zip(spellings) {
+        if number == 4 {
+            world.activate(bundle(&policies, &limits(false))).await;
+        }
+        let (_, told) = asked(&mut world, number, coupon(&json!(customer))).await;
+        assert!(told.contains(expected), "{number}: {told}");
+    }
+    is_replayed(&world).await;
 }

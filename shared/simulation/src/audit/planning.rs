@@ -183,6 +183,9 @@ impl Execution {
                 event.verdict, event.risk_tier
             )
         })?;
+        for (id, facts) in &event.facts.steps {
+            self.step(id)?.is_read = facts.effect == contracts::manifest::Effect::Read;
+        }
         self.verdicts += 1;
         self.verdict = Some(PlanVerdict {
             verdict: event.verdict,

@@ -29,6 +29,7 @@ pub(super) struct Step {
     /// The step that this one undoes.
     pub undoes: Option<StepId>,
     pub is_undone: bool,
+    pub is_read: bool,
     /// The version of the event that ended the last attempt.
     pub over_at: u64,
     /// The attempts that may have had their effect, whatever was decided since.
@@ -158,6 +159,7 @@ impl Step {
             reopened_after: 0,
             undoes: step.undoes.clone(),
             is_undone: false,
+            is_read: false,
             over_at: 0,
             may_be_done: BTreeSet::new(),
             output: None,

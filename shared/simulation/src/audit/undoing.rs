@@ -36,10 +36,18 @@ impl Execution {
         self.stop.is_some() && is_at_rest && self.to_undo() == Some(undone)
     }
 
-    /// Returns whether the step to compensate has an unknown outcome or corrected inputs.
+    /// Returns whether the step to compensate has an unknown outcome or corrected inputs, or another write has
+    /// an unknown outcome.
     pub(super) fn undoes_in_doubt(&self, step: &Step) -> bool {
         let undone = step.undoes.as_ref().and_then(|id| self.steps.get(id));
-        undone.is_some_and(|undone| !undone.may_be_done.is_empty() || undone.corrected.is_some())
+        let is_unknown_write = |other: &Step| {
+            other.undoes != step.undoes && !other.is_read && !other.may_be_done.is_empty()
+        };
+        undone.is_some_and(|undone| {
+            !undone.may_be_done.is_empty()
+                || undone.corrected.is_some()
+                || self.steps.values().any(is_unknown_write)
+        })
     }
 
     /// Checks that an event after a stop undoes something, and that its turn has come.

@@ -1302,8 +1302,8 @@ class IntentSubmitInput(TypedDict):
     # A plan draft; without one, a playbook or an outside planner gives it.
     draft: NotRequired[dict[str, Any]]
     # Returns the execution of the caller's last identical request, instead of a new one, while that execution is
-    # unfinished, or for 24 hours after its end while its result is not collected with `execution.caller.report`.
-    # Ignored if the request has an idempotency key.
+    # unfinished, or for 24 hours after its end while its result is not collected with `execution.caller.report`. With a
+    # `draft`, `text` is not compared. Ignored if the request has an idempotency key.
     join: NotRequired[Join]
     # `playbook` and `params` name a playbook of an installed skill.
     metadata: NotRequired[dict[str, Any]]
@@ -1457,6 +1457,9 @@ class Limit(TypedDict):
     # What has a count of its own: each `actor`, `skill` or `currency`, or each value of an input that the bundle names
     # in `inputs`. Without any there is one count for the whole workspace.
     by: NotRequired[list[str]]
+    # Whether input values are compared exactly. By default, letter case, whitespace and Unicode forms are normalised,
+    # so `Ann ` and `ann` share a total.
+    exactKeys: NotRequired[bool]
     # What counts: `skill.key` for all its actions, or `skill.key/action`.
     of: list[str]
     per: Window

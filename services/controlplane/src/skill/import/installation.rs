@@ -15,7 +15,7 @@ use skills::signature::Validity;
 use crate::{
     failure::Failure,
     session::Global,
-    skill::{all_versions, install, signing},
+    skill::{all_versions, install_and_warn, signing},
 };
 
 pub async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Result<(), Failure> {
@@ -38,13 +38,17 @@ pub async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> R
         let key = signing::publisher_key(global, &manifest.publisher.id)?;
         let signed = signing::signed(manifest, &key, Validity::default())?;
         let digest = signed.artifact.digest.clone();
-        let installed = install(&session.api, signed, digest).await;
+        let installed = install_and_warn(&session, signed, digest, None).await;
         if matches!(&installed, Err(Failure::Refused(it)) if it.code == Code::SkillVersionConflict.as_str())
         {
             global.screen().aside().note(
                 "hint",
                 "to install your edits, pass a higher `--skill-version`",
             );
+        }
+        if matches!(&installed, Err(Failure::Refused(it)) if it.explained().contains("--lower")) {
+            let hint = "import without `--install`, then run `skill sign` and `skill install --lower <reason>`";
+            global.screen().aside().note("hint", hint);
         }
         installed?;
     }

@@ -29,6 +29,7 @@ use super::legal::{Fold, last_run, running};
 use crate::{
     binding::weight,
     execution::{
+        rules::Rules,
         state::{Known, Run, Stage, Stop},
         step::{
             Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState, is_unsent,
@@ -259,6 +260,7 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
         let doubt = Doubt {
             since: event.started_at,
             code: CALL_LOST.to_owned(),
+            delays_compensation: delays_compensation(event.rules),
         };
         step.doubts.insert(left.number, doubt);
     }
@@ -280,6 +282,10 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
         token_hash: event.token_hash,
     });
     Ok(())
+}
+
+fn delays_compensation(rules: u32) -> bool {
+    Rules::of(rules).is_none_or(Rules::ask_before_undoing_beside_unknown)
 }
 
 pub(super) fn accepted(known: &mut Known, event: &StepAccepted) -> Fold {
@@ -480,6 +486,7 @@ pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
         let doubt = Doubt {
             since: event.failed_at,
             code: event.error_code.clone(),
+            delays_compensation: event.native.is_none() && delays_compensation(event.rules),
         };
         step.doubts.insert(event.attempt, doubt);
     }

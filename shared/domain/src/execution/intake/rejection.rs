@@ -83,8 +83,7 @@ pub enum Rejection {
     )]
     Collected,
     #[error(
-        "{}: look where its effect would show; to have it done again all the same, name it in \
-         `confirm`, and people will be asked anew where they had to approve it",
+        "{}: a repetition must be listed in `confirm`, and requires a new approval if the step needed one",
         may_have_been_done(.0)
     )]
     MayHaveBeenDone(Vec<StepId>),

@@ -36,10 +36,20 @@ impl Submission {
     /// Identifies a request, so that another request under the same key is noticed. The actor's
     /// grants are left out, because they may have changed since.
     pub fn digest(&self) -> Digest {
+        self.digest_with(&self.text)
+    }
+
+    /// Identifies the requests that may join each other. With a draft, the text is only a description, which
+    /// a model may reword when it repeats a request.
+    pub fn join_digest(&self) -> Digest {
+        self.digest_with(if self.draft.is_some() { "" } else { &self.text })
+    }
+
+    fn digest_with(&self, text: &str) -> Digest {
         let content = serde_json::json!({
             "actor": self.actor.id,
             "channelKey": self.channel_key,
-            "text": self.text,
+            "text": text,
             "metadata": self.metadata,
             "draft": self.draft,
             "start": self.start,

@@ -1,0 +1,41 @@
+//! Warns of actions that a new version removes. A plan can still call them by naming the earlier version.
+
+use contracts::manifest::SkillManifest;
+
+use crate::{api::Api, mcp::catalogue};
+
+/// The most action names that a warning lists.
+const NAMES_MAX: usize = 10;
+
+/// Call this before the manifest is installed. There is no warning if the current actions cannot be listed.
+pub async fn warning(api: &Api, manifest: &SkillManifest) -> Option<String> {
+    let (key, kept) = (&manifest.skill.key, manifest.skill_metadata().ok()?.actions);
+    let (mut removed, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = catalogue::page(api, Some(key.parse().ok()?), cursor)
+            .await
+            .ok()?;
+        let items = page.items.into_iter();
+        removed.extend(
+            items
+                .filter(|it| !kept.contains_key(&it.action))
+                .map(|it| (it.version, it.action)),
+        );
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    let (version, _) = removed.first()?;
+    let names = removed
+        .iter()
+        .take(NAMES_MAX)
+        .map(|(_, name)| format!("`{name}`"));
+    let more =
+        (removed.len() > NAMES_MAX).then(|| format!("and {} more", removed.len() - NAMES_MAX));
+    let names = names.chain(more).collect::<Vec<_>>().join(", ");
+    Some(format!(
+        "plans that name `{key}@{version}` can still call {names}: to prevent that, run \
+         `skill disable {key} --only {version}`, and likewise for earlier versions"
+    ))
+}
