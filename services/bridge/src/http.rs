@@ -81,7 +81,9 @@ impl Api {
         };
         let secrets = operation.connection.secrets();
         match operation.attempt(&request, Instant::now() + within).await {
-            Ok(received) => outcome::of_response(&received, &operation.action, secrets),
+            Ok(received) => {
+                outcome::of_response(&received, &operation.action, &call.inputs, secrets)
+            }
             Err(Unanswered::Failed(failure)) => Reply::Error(failure).into(),
             Err(Unanswered::Unreachable(failure)) => {
                 Response::unavailable(failure, Unavailable::default())

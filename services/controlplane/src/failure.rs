@@ -149,7 +149,9 @@ impl Refusal {
         let unsaid = self.findings.iter().filter(|finding| !is_said(finding));
         lines.extend(found(unsaid).map(|line| format!("  {line}")));
         let advice = self.code.parse::<Code>().ok().map(Code::advice);
-        if let Some(advice) = advice.filter(|advice| *advice != self.detail) {
+        // The advice for an invalid input refers to its findings.
+        let lacks_findings = self.code == Code::InvalidInput.as_str() && self.findings.is_empty();
+        if let Some(advice) = advice.filter(|advice| *advice != self.detail && !lacks_findings) {
             lines.push(format!("  {advice}"));
         }
         if let Some(trace) = &self.trace_id {

@@ -127,7 +127,7 @@ macro_rules! codes {
 
 codes! {
     InvalidInput = "INVALID_INPUT", 400, "invalid input",
-        "correct the members that the findings name";
+        "correct the fields that the findings list";
     InvalidJson = "INVALID_JSON", 400, "not JSON",
         "send one JSON object in UTF-8";
     TooDeep = "TOO_DEEP", 400, "nested too deep",

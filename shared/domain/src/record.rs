@@ -15,6 +15,7 @@ use contracts::{
     facts::StepVerdict,
     hold::{HeldSteps, Hold},
     ids::StepId,
+    manifest::Effect,
     operations::execution::{
         Corrected, Doubt, ExecutionRecord, Failure, OpenApproval, Resolved, StepStatus,
         StepSummary, Vote,
@@ -378,6 +379,7 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         corrected: None,
         output_deviations: None,
         awaits_tool: None,
+        completed_read: None,
     };
     let Some(step) = step else {
         return summary;
@@ -427,6 +429,12 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         }
         StepState::Completed { deviations, .. } => {
             summary.status = StepStatus::Completed;
+            let facts = known
+                .judged()
+                .and_then(|it| it.verdict.facts.steps.get(&plan_step.id));
+            summary.completed_read = facts
+                .is_some_and(|it| it.effect == Effect::Read)
+                .then_some(true);
             summary.output_deviations = u32::try_from(*deviations).ok().filter(|count| *count > 0);
         }
         StepState::Failed { code, message, .. } => {

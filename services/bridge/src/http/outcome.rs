@@ -44,13 +44,20 @@ pub fn of_error(error: &reqwest::Error, secrets: &Secrets) -> Unanswered {
     Unanswered::Unreachable(Failure::transient("API_UNREACHABLE", message))
 }
 
-pub fn of_response(received: &Received, action: &HttpAction, secrets: &Secrets) -> Response {
+pub fn of_response(
+    received: &Received,
+    action: &HttpAction,
+    inputs: &Value,
+    secrets: &Secrets,
+) -> Response {
     let status = received.status;
     if status == StatusCode::ACCEPTED && action.reports_later {
         return Reply::Accepted(json!({})).into();
     }
-    let output = received.output(action, secrets);
-    if is_result(received, action) {
+    let is_result = is_result(received, action);
+    let is_raw = is_result && super::response::is_raw_requested(action, inputs);
+    let output = received.output(action, is_raw, secrets);
+    if is_result {
         let Some(output) = output else {
             let message = format!("the response is larger than {OUTPUT_BYTES_MAX} bytes");
             return Reply::Error(in_doubt_permanently("OUTPUT_TOO_LARGE", message)).into();
@@ -150,7 +157,6 @@ fn rejection(failure: Failure, output: Option<&Value>) -> Response {
 }
 
 fn summary(status: StatusCode, output: Option<&Value>) -> String {
-    let output = output.filter(|output| output.get("bodyEncoding").is_none());
     let body = match output.and_then(|output| output.get("body")) {
         None | Some(Value::Null) => String::new(),
         Some(Value::String(text)) => format!(": {text}"),

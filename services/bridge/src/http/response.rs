@@ -17,6 +17,9 @@ use crate::{
     OUTPUT_BYTES_MAX, file::HttpAction, mcp::numbers::without_lone_surrogates, remote::Secrets,
 };
 
+/// The input that requests the exact bytes of a download, unless a parameter has this name.
+pub const RAW_RESPONSE: &str = "rawResponse";
+
 /// Headers that are omitted from outputs. They contain credentials or concern only the connection.
 const OMITTED: [&str; 7] = [
     "set-cookie",
@@ -33,6 +36,11 @@ pub struct Received {
     pub headers: HeaderMap,
     /// `None` if the body is larger than an output may be.
     pub bytes: Option<Vec<u8>>,
+}
+
+pub fn is_raw_requested(action: &HttpAction, inputs: &Value) -> bool {
+    inputs.get(RAW_RESPONSE) == Some(&Value::Bool(true))
+        && !action.parameters.contains_key(RAW_RESPONSE)
 }
 
 /// Sends a request and reads the response, up to the size limit for outputs.
@@ -86,8 +94,8 @@ impl Received {
         self.headers.get(name)?.to_str().ok()
     }
 
-    /// The output of the step, or `None` if the body is too large.
-    pub fn output(&self, action: &HttpAction, secrets: &Secrets) -> Option<Value> {
+    /// The output of the step, or `None` if the body is too large. With `is_raw`, text is not decoded.
+    pub fn output(&self, action: &HttpAction, is_raw: bool, secrets: &Secrets) -> Option<Value> {
         let bytes = self.bytes.as_deref()?;
         let status = self.status.as_u16();
         let media_type = self.header(&CONTENT_TYPE).unwrap_or_default();
@@ -101,7 +109,7 @@ impl Received {
             return Some(json!({ "status": status, "body": body }));
         }
         let headers = masked(self.header_fields());
-        Some(match decoded(bytes, media_type) {
+        Some(match decoded(bytes, media_type).filter(|_| !is_raw) {
             Some(text) => {
                 let body = masked(parsed(text, Media::of(media_type) == Media::Json));
                 json!({ "status": status, "headers": headers, "body": body })
@@ -109,8 +117,9 @@ impl Received {
             None => json!({
                 "status": status,
                 "headers": headers,
-                "body": STANDARD.encode(secrets.mask_bytes(bytes)),
-                "bodyEncoding": "base64",
+                // Bytes have their own field, so that a plan never passes their base64 on as text.
+                "body": null,
+                "bodyBase64": STANDARD.encode(secrets.mask_bytes(bytes)),
             }),
         })
     }

@@ -309,7 +309,7 @@ pub fn is_partial(output: &GetOutput) -> bool {
     let mut steps = output.execution.steps.iter().flatten();
     output.execution.status == Status::Failed
         && call_values(output).is_none()
-        && steps.any(|step| step.undoes.is_none() && step.status == StepStatus::Completed)
+        && steps.any(StepSummary::has_lasting_effect)
 }
 
 /// The sentences that describe the state of an execution.

@@ -370,3 +370,20 @@ async fn compensation_requires_approval_only_while_a_write_may_still_be_running(
     );
     office.replays_without_differences();
 }
+
+#[tokio::test]
+async fn a_completed_read_is_not_a_partial_effect() {
+    let office = Office::open().await;
+    let agent = office.patient_agent().await;
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__get", "with": {} },
+        { "id": "b", "uses": "office__set", "needs": ["a"], "with": { "reply": { "content": [], "isError": true } } },
+    ] });
+    let failed = agent
+        .call("submit_plan", json!({ "text": "Copy it", "plan": plan }))
+        .await;
+    assert_eq!(execution(&failed)["status"], "failed");
+    for advice in ["Do NOT submit", "not undone"] {
+        assert!(!failed.to_string().contains(advice), "{failed}");
+    }
+}

@@ -188,10 +188,10 @@ fn taken_back(record: &ExecutionRecord) -> String {
     format!(" It has undone {}.", undone.join(", "))
 }
 
-/// The steps of a failed execution that are completed and were not undone.
+/// The writes of a failed execution that are completed and were not undone.
 fn left_done(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
-    let done = steps.filter(|step| step.status == StepStatus::Completed && step.undoes.is_none());
+    let done = steps.filter(|step| step.has_lasting_effect());
     let done: Vec<String> = done.map(|step| format!("`{}`", step.id)).collect();
     if done.is_empty() {
         return String::new();
@@ -245,6 +245,12 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
             failed,
             "Retry it: what was completed is not done again.",
             [OperationName::ExecutionRetry],
+        ),
+        Some(false) | None if record.may_have_been_done.is_some() => then(
+            failed,
+            "It cannot be retried. Check the step with the unknown outcome and record the result. Then submit only \
+             what is missing.",
+            [OperationName::ExecutionResolve, OperationName::IntentSubmit],
         ),
         Some(false) | None if !left_done(record).is_empty() => then(
             failed,

@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 use super::{
     document::Node,
     operation::Operation,
+    responses,
     schemas::{self, Needs, Translator},
 };
 use crate::{
@@ -14,6 +15,7 @@ use crate::{
     http::{
         media::{self, Media},
         request::{BODY, MEDIA_TYPE},
+        response::RAW_RESPONSE,
     },
     proposal::shortened,
 };
@@ -279,6 +281,12 @@ impl<'a> Builder<'a, '_> {
                 };
                 self.add(parameter, json!({ "type": "string" }), true);
             }
+        }
+        if responses::is_download(self.operation) {
+            let description = "Return the exact bytes in the output's `bodyBase64`. To copy a file, set this and \
+                               bind `bodyBase64` to the upload's `base64`.";
+            let option = self.properties.entry(RAW_RESPONSE);
+            option.or_insert_with(|| json!({ "type": "boolean", "description": description }));
         }
         let definitions = self.translator.definitions(&mut self.needs)?;
         let mut schema = json!({

@@ -12,7 +12,7 @@ use super::{
     constraints::{is_signable, quote_enum, types},
     document::Node,
     operation::Operation,
-    schemas::with_null,
+    schemas::{is_file, with_null},
 };
 use crate::{
     file::ResponseFormat,
@@ -84,11 +84,25 @@ pub fn describe(
             "status": { "type": "integer" },
             "headers": { "type": "object", "additionalProperties": { "type": "string" } },
             "body": body,
-            "bodyEncoding": { "const": "base64" },
+            "bodyBase64": { "type": "string" },
         },
         "required": ["status", "body"],
     });
     (output, format)
+}
+
+/// Returns whether a successful response is declared as a file, or only in other formats than JSON.
+pub fn is_download(operation: &Operation<'_>) -> bool {
+    let responses = operation.node.entries("responses");
+    let successes = responses.filter(|(status, _)| status.starts_with('2'));
+    let mut successes = successes.filter_map(|(_, response)| response.resolved().ok());
+    successes.any(|response| {
+        let content = content(operation, response);
+        let schemas = content.iter().filter_map(|(_, schema)| *schema);
+        let is_other = |(name, _): &(&str, _)| Media::of(name) != Media::Json;
+        schemas.chain(response.get("schema")).any(is_file)
+            || (!content.is_empty() && content.iter().all(is_other))
+    })
 }
 
 /// The media types of a response with their schemas.

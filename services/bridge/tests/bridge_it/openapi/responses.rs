@@ -92,24 +92,66 @@ async fn failure(api: &Attached, case: &str) -> worker::Failure {
 #[tokio::test]
 async fn bodies_and_headers_are_preserved() {
     let api = attached("get", Options::default()).await;
-    for (case, body, encoding) in [
-        ("pdf", json!("JVBERv8="), Some("base64")),
+    for (case, body, bytes) in [
+        ("pdf", Value::Null, Some("JVBERv8=")),
         ("latin", json!("Müller"), None),
         ("windows", json!("5 €"), None),
         ("japanese", json!("日"), None),
-        ("truncated", json!("kw=="), Some("base64")),
+        ("truncated", Value::Null, Some("kw==")),
         ("broken", json!("{\"a\":"), None),
         ("long", json!([1_851_234_567_890_123_457_u64]), None),
     ] {
         let output = output(&api, case).await;
         assert_eq!(
-            (&output["body"], output["bodyEncoding"].as_str()),
-            (&body, encoding)
+            (&output["body"], output["bodyBase64"].as_str()),
+            (&body, bytes)
         );
     }
     let headers = &output(&api, "page").await["headers"];
     assert_eq!(headers["link"], "</page?after=7>; rel=\"next\"");
     assert_eq!(headers.get("set-cookie"), None);
+}
+
+#[tokio::test]
+async fn a_download_returns_its_exact_bytes_on_request() {
+    let returning = |media_type: &str, schema: Value| {
+        let content = json!({ media_type: { "schema": schema } });
+        document(
+            "get",
+            "/{case}",
+            json!({ "responses": { "200": { "content": content } } }),
+        )
+    };
+    let (object, file) = (
+        json!({ "type": "object" }),
+        json!({ "type": "string", "format": "binary" }),
+    );
+    for (media_type, schema, is_offered) in [
+        ("text/csv", json!({}), true),
+        ("application/json", file, true),
+        ("application/json", object, false),
+    ] {
+        let described = super::described(&returning(media_type, schema));
+        let inputs = &super::action(&described, "run").input["properties"];
+        assert_eq!(
+            inputs.get("rawResponse").is_some(),
+            is_offered,
+            "{media_type}"
+        );
+    }
+    let api = Attached::with(&returning("*/*", json!({})), Options::default(), respond).await;
+    for (case, bytes) in [("latin", "TfxsbGVy"), ("broken", "eyJhIjo="), ("page", "")] {
+        let response = api
+            .call("run", json!({ "case": case, "rawResponse": true }))
+            .await;
+        let Reply::Output(output) = response.reply else {
+            panic!("{case}: {response:?}");
+        };
+        assert_eq!(
+            (&output["body"], &output["bodyBase64"]),
+            (&Value::Null, &json!(bytes))
+        );
+    }
 }
 
 #[tokio::test]
@@ -165,7 +207,7 @@ async fn an_echoed_credential_is_masked() {
     assert_eq!(text["body"], "Bearer [REDACTED]");
     assert_eq!(text["headers"]["x-echo"], "Bearer [REDACTED]");
     assert_eq!(
-        output(&api, "echo-bytes").await["body"],
+        output(&api, "echo-bytes").await["bodyBase64"],
         "QmVhcmVyIFtSRURBQ1RFRF0="
     );
     assert!(

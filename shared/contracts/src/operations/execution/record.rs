@@ -172,6 +172,8 @@ message! {
         output_deviations: u32,
         /// Set while the step waits for a tool that is unreachable or limits the rate of calls.
         awaits_tool: bool,
+        /// Set if the step is a completed read, which leaves no effect behind.
+        completed_read: bool,
     }
 
     /// Who gave a step other inputs, and why.
@@ -344,5 +346,14 @@ impl StepStatus {
             Self::Skipped => "skipped",
             Self::Compensated => "compensated",
         }
+    }
+}
+
+impl StepSummary {
+    /// Returns whether the step had an effect that was not compensated, and that a new run would repeat.
+    pub fn has_lasting_effect(&self) -> bool {
+        self.status == StepStatus::Completed
+            && self.undoes.is_none()
+            && self.completed_read.is_none()
     }
 }
