@@ -60,6 +60,8 @@ class Comparison:
                         (sandbox.folder / step.path).write_text(step.text)
                 else:
                     await self.compare_request(number, step)
+            if self.server == "memory":
+                await self.compare_burst()
             # Tools can create resources.
             await self.compare_listings(requested)
         return self.report
@@ -136,6 +138,24 @@ class Comparison:
         row = self.report.add(f"{kind} {request.name}", context, found)
         row.counts.update(errors=int(direct.is_error()), approved=int(governed.approved))
         row.allowances |= allowances
+
+    async def compare_burst(self) -> None:
+        """The memory server loses concurrent writes, so held calls must reach it one at a time."""
+        names = [f"burst-{number}" for number in range(6)]
+        entities = ({"name": name, "entityType": "part", "observations": []} for name in names)
+        writes = [sequences.call("create_entities", entities=[entity]) for entity in entities]
+        for write in writes:
+            await send(self.direct, write)
+        client, hold = self.governed[0], ["--skill", self.server]
+        await asyncio.to_thread(subprocess.check_output, ["controlplane", "hold", "place", *hold])
+        held = [await client.call_tool(f"{self.server}__{write.name}", write.arguments) for write in writes]
+        await asyncio.to_thread(subprocess.check_output, ["controlplane", "hold", "lift", *hold])
+        for write in writes:
+            await send_governed(client, self.approver, self.server, write)
+        graph = sequences.call("read_graph")
+        graphs = [await send(self.direct, graph), await send_governed(client, self.approver, self.server, graph)]
+        one, other = ([name for name in names if name in json.dumps(it.result)] for it in graphs)
+        self.report.add("tool create_entities", f"{len(held)} held calls", list(differences(one, other, "")))
 
     def observe(self, outcome: Outcome, sandbox: Sandbox) -> dict[str, Any]:
         result = json.loads(json.dumps(outcome.result).replace(str(sandbox.folder.parent), "<sandbox>"))

@@ -21,8 +21,8 @@ use contracts::{canonical::Digest, ids::ActionName};
 use rmcp::model::{MetaObject, RequestMetaObject, Tool};
 use serde_json::{Value, json};
 use tokio::{
-    sync::Mutex,
-    time::{Instant, sleep, timeout_at},
+    sync::{Mutex, MutexGuard},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 use worker::{Call, Failure, Progress, Reply, Response, Unavailable};
 
@@ -43,6 +43,13 @@ const RECONNECT_MAX: Duration = Duration::from_secs(15);
 /// plane knows whether it was cancelled or held in the meantime.
 const CALL_AGE_MAX: Duration = Duration::from_secs(1);
 
+/// The longest time that an exclusive call queues in the bridge. It is then returned to the control plane, which
+/// sends it again for up to `OCCUPIED_WAIT`.
+const QUEUE_MAX: Duration = Duration::from_secs(10);
+const OCCUPIED_WAIT: Duration = Duration::from_mins(15);
+
+const OCCUPIED: &str = "TOOL_OCCUPIED";
+
 const UNREACHABLE: &str = "TOOL_UNREACHABLE";
 
 /// The code of a call that is returned for that reason. The next attempt is sent at once.
@@ -56,6 +63,8 @@ pub struct Server {
     endpoint: Arc<Endpoint>,
     actions: BTreeMap<ActionName, McpAction>,
     link: Arc<Mutex<Option<Link>>>,
+    /// Held during an exclusive call. Waiting calls receive it in order of arrival.
+    exclusive: Arc<Mutex<()>>,
 }
 
 impl Server {
@@ -64,6 +73,7 @@ impl Server {
             endpoint: Arc::new(Endpoint::new(&tools.server, tools.start_timeout_ms)?),
             actions: tools.actions,
             link: Arc::default(),
+            exclusive: Arc::default(),
         })
     }
 
@@ -74,6 +84,7 @@ impl Server {
             endpoint: Arc::clone(&self.endpoint),
             actions,
             link: Arc::clone(&self.link),
+            exclusive: Arc::clone(&self.exclusive),
         }
     }
 
@@ -112,13 +123,17 @@ impl Server {
             return Reply::Error(Failure::permanent("NOT_SERVED", message)).into();
         };
         let until = Instant::now() + within;
-        let mut response = self.send(known, call, until, progress).await;
+        let mut response = match self.turn(known, within).await {
+            Ok(_turn) => self.send(known, call, until, progress).await,
+            Err(failure) => Reply::Error(failure).into(),
+        };
         if let Reply::Error(failure) = &mut response.reply {
             failure.message = self.endpoint.redact(&failure.message);
             let wait = match failure.code.as_str() {
                 UNREACHABLE | "CREDENTIALS_UNAVAILABLE" => Some(self.endpoint.start_timeout),
                 // The server may have used all of its start timeout.
                 JUST_READY => Some(self.endpoint.start_timeout * 3),
+                OCCUPIED => Some(OCCUPIED_WAIT),
                 _ => None,
             };
             response.unavailable = wait.filter(|_| failure.retryable).map(|wait| Unavailable {
@@ -136,6 +151,21 @@ impl Server {
 
     fn action(&self, name: &str) -> Option<&McpAction> {
         self.actions.get(&name.parse::<ActionName>().ok()?)
+    }
+
+    /// Waits for the turn of an exclusive call. At least half of the call's time remains for the tool.
+    async fn turn(
+        &self,
+        known: &McpAction,
+        within: Duration,
+    ) -> Result<Option<MutexGuard<'_, ()>>, Failure> {
+        if !known.exclusive {
+            return Ok(None);
+        }
+        let turn = timeout(QUEUE_MAX.min(within / 2), self.exclusive.lock()).await;
+        let message = "the MCP server is still running another write";
+        turn.map(Some)
+            .map_err(|_| Failure::transient(OCCUPIED, message))
     }
 
     async fn send(

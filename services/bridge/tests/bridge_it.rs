@@ -13,6 +13,8 @@
 mod api;
 #[path = "bridge_it/credentials.rs"]
 mod credentials;
+#[path = "bridge_it/exclusive.rs"]
+mod exclusive;
 #[path = "bridge_it/http.rs"]
 mod http;
 #[path = "bridge_it/mcp.rs"]

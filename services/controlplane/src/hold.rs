@@ -32,7 +32,7 @@ pub enum Command {
     Lift {
         #[command(flatten)]
         scope: Scope,
-        /// Let so many executions go on each second, instead of 1,000
+        /// Resume rate per second (default: 1,000). Resumed executions run concurrently, so use 1 if their order matters
         #[arg(long, value_name = "N")]
         rate: Option<u32>,
         /// Why, for the record

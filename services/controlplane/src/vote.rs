@@ -208,8 +208,14 @@ pub async fn find(
                 let message = "no step waits for a vote: the execution is on hold, so voting starts after `hold lift`";
                 return Err(Failure::Unsuccessful(message.to_owned()));
             }
+            let cause = found
+                .execution
+                .failure
+                .as_ref()
+                .and_then(|it| it.message.as_deref());
+            let cause = cause.map_or_else(String::new, |it| format!(" ({})", crate::screen::plain(it)));
             return Err(Failure::Unsuccessful(format!(
-                "no step waits for a vote: the execution is {}",
+                "no step waits for a vote: the execution is {}{cause}",
                 found.execution.status
             )));
         }

@@ -202,7 +202,7 @@ codes! {
         "look at it with `execution.get`; there is nothing to resume";
     NotFailed = "NOT_FAILED", 409, "the run has not failed",
         "look at it with `execution.get`; only a run that failed is retried";
-    RetryNotPermitted = "RETRY_NOT_PERMITTED", 409, "a retry would go round a decision",
+    RetryNotPermitted = "RETRY_NOT_PERMITTED", 409, "this execution cannot be retried",
         "check with `execution explain` which steps remain completed, and submit a new intent for only what is missing";
     MayHaveBeenDone = "MAY_HAVE_BEEN_DONE", 409, "a step may have been done already",
         "check whether the step took effect, then resolve it or confirm its repetition";

@@ -491,7 +491,14 @@ fn doubt(step: &Step) -> Option<Doubt> {
     Some(Doubt {
         attempts: step.doubts.keys().copied().collect(),
         since: step.doubts.values().map(|doubt| doubt.since).min()?,
-        message: step.in_doubt()?,
+        message: match &step.failure {
+            Some(failure)
+                if failure.native.is_some() && step.doubts.keys().eq([&failure.attempt]) =>
+            {
+                "the tool reported an error, which does not rule out a partial effect".to_owned()
+            }
+            Some(_) | None => step.in_doubt()?,
+        },
     })
 }
 

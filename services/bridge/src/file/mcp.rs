@@ -60,6 +60,10 @@ pub struct McpAction {
     /// Whether the tool changes nothing, so that a call without an outcome may be repeated.
     #[serde(default, skip_serializing_if = "is_false")]
     pub reads_only: bool,
+    /// Whether the call waits until no other exclusive call to the server is running in this bridge. This
+    /// protects a server that loses concurrent writes.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub exclusive: bool,
     /// Whether agents see the tool's own output schema, or none if it has none. Otherwise they see the
     /// action's, and each result gets matching structured content.
     #[serde(default, skip_serializing_if = "is_false")]

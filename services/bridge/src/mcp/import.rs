@@ -87,6 +87,11 @@ pub async fn ask(server: McpServer, timeouts: Timeouts) -> Result<Offered, Impor
     if let Some((resources, templates)) = &listing.resources {
         actions.add_resources(resources, templates);
     }
+    // A child process is built for one client, but the bridge sends it the calls of all agents and plans.
+    let is_process = matches!(server, McpServer::Process(_));
+    for action in actions.requests.values_mut() {
+        action.exclusive = is_process && action.method.is_tool() && !action.reads_only;
+    }
     let about = info.as_ref().and_then(|info| info.server_info.as_ref());
     Ok(Offered {
         name: about.map(|it| it.name.clone()).unwrap_or_default(),
@@ -190,6 +195,7 @@ impl Actions {
             tool: tool.name.to_string(),
             digest: Some(digest),
             reads_only: definition.effect == Effect::Read,
+            exclusive: false,
             verbatim: true,
             error_prefixes: error_prefixes.map(ToString::to_string).collect(),
         };
@@ -300,6 +306,7 @@ fn read(method: McpMethod, name: &str) -> McpAction {
         tool: name.to_owned(),
         digest: None,
         reads_only: true,
+        exclusive: false,
         verbatim: false,
         error_prefixes: Vec::new(),
     }

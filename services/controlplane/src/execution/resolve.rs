@@ -75,7 +75,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     screen.answer(&output, || {
         let status = screen.state(output.status.as_str());
         match (&output.run_id, output.unresolved.as_deref()) {
-            (Some(run), _) => format!("goes on  as run {run}  {status}"),
+            (Some(run), _) => format!("recorded  the execution resumes as run {run}  {status}"),
             (None, None) => {
                 format!("recorded  the execution stays {status}: `execution explain` shows whether `execution retry` can resume it")
             }

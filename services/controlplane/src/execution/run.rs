@@ -140,7 +140,11 @@ pub async fn retry(
             api.ask(OperationName::ExecutionRetry, &input).await?
         }
         Err(refused) if is_in_doubt(&refused) => {
-            let hint = "record what happened with `execution resolve`, or repeat a step with `--confirm <step>`";
+            let hint = if input.inputs.is_some() {
+                "to change the inputs of such a step, first run `execution resolve --not-done`"
+            } else {
+                "record what happened with `execution resolve`, or repeat a step with `--confirm <step>`"
+            };
             screen.aside().note("hint", hint);
             return Err(refused);
         }

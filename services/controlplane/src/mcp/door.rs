@@ -60,6 +60,9 @@ pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The largest message that is inspected for `initialize` and `notifications/cancelled`.
 const CONTROL_BYTES_MAX: usize = 16 * 1024;
 
+/// The time at shutdown in which waiting calls report their execution ids, before all streams are closed.
+const CLOSE_AFTER: Duration = Duration::from_millis(500);
+
 /// The way from a token to the API.
 #[derive(Clone)]
 pub struct Door {
@@ -105,11 +108,18 @@ impl Door {
             wait: self.wait,
             requests: Arc::clone(&self.requests),
         };
+        let closed = CancellationToken::new();
+        let close = closed.clone();
+        tokio::spawn(async move {
+            stop.cancelled().await;
+            tokio::time::sleep(CLOSE_AFTER).await;
+            close.cancel();
+        });
         let config = StreamableHttpServerConfig::default()
             .with_max_request_body_bytes(REQUEST_BYTES_MAX)
             .with_legacy_session_mode(false)
             .with_json_response(true)
-            .with_cancellation_token(stop)
+            .with_cancellation_token(closed)
             // A page elsewhere has no business here, whatever name it uses for this address. Behind an
             // ingress the name differs, and the token decides.
             .with_allowed_origins(self.origins())

@@ -471,6 +471,7 @@ fn status(output: &GetOutput) -> &'static str {
         _ if has_output || record.status == Status::Completed => "completed",
         _ if is_unknown(output) => "unknown",
         Some("policy" | "POLICY_BLOCKED" | "APPROVAL_REJECTED" | "APPROVAL_EXPIRED") => "denied",
+        Some("CANCELLED") => "cancelled",
         Some(_) | None => "failed",
     }
 }

@@ -320,12 +320,17 @@ impl Agent {
         response.error_for_status().unwrap()
     }
 
-    pub async fn call(&self, name: &str, arguments: Value) -> Value {
+    /// Returns the whole JSON-RPC response.
+    pub async fn request(&self, method: &str, params: Value) -> Value {
         let id = self.requests.fetch_add(1, Ordering::Relaxed);
+        let request = json!({ "jsonrpc": "2.0", "id": id, "method": method, "params": params });
+        let response = self.send(Method::POST, &request).await;
+        response.json().await.unwrap()
+    }
+
+    pub async fn call(&self, name: &str, arguments: Value) -> Value {
         let params = json!({ "name": name, "arguments": arguments });
-        let call = json!({ "jsonrpc": "2.0", "id": id, "method": "tools/call", "params": params });
-        let response = self.send(Method::POST, &call).await;
-        let response: Value = response.json().await.unwrap();
+        let response = self.request("tools/call", params).await;
         assert!(response["error"].is_null(), "{response}");
         response["result"].clone()
     }

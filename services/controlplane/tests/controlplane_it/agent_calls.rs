@@ -210,7 +210,7 @@ async fn a_call_that_waits_for_its_server_obeys_cancellations_and_holds() {
 
     office.world.ask(&["execution", "cancel", &cancelled]);
     let ended = patient.wait_for(&cancelled).await;
-    assert_eq!(execution(&ended)["status"], "failed", "{ended}");
+    assert_eq!(execution(&ended)["status"], "cancelled", "{ended}");
     office.world.ask(&[
         "hold",
         "place",
@@ -431,4 +431,21 @@ async fn a_hold_on_an_actor_without_executions_gives_a_warning() {
             placed.err
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_call_learns_its_execution_id_at_shutdown() {
+    let office = Office::open().await;
+    let patient = office.patient_agent().await;
+    let call = json!({ "name": "office__set", "arguments": { "slow": true } });
+    let response = tokio::spawn(async move { patient.request("tools/call", call).await });
+    office.slow_call.wait();
+    office.world.process().term();
+    let response = response.await.unwrap();
+    office.slow_call.wait();
+    let message = response["error"]["message"].as_str().unwrap();
+    assert!(
+        message.contains("is shutting down, and execution "),
+        "{message}"
+    );
 }

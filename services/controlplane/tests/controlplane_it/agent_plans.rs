@@ -48,7 +48,7 @@ async fn a_plan_that_ends_early_reports_its_completed_steps() {
         .call("get_execution", json!({ "executionId": id }))
         .await;
     for result in [cancelled, fetched] {
-        assert_eq!(execution(&result)["status"], "failed");
+        assert_eq!(execution(&result)["status"], "cancelled");
         contains(
             &result["content"][0],
             "Completed and not undone: `a-0`, `a-1`.",
