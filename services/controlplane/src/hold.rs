@@ -32,7 +32,7 @@ pub enum Command {
     Lift {
         #[command(flatten)]
         scope: Scope,
-        /// Resume rate per second (default: 1,000). Resumed executions run concurrently, so use 1 if their order matters
+        /// Resume rate per second (default: 1,000, and the calls of each agent one after another)
         #[arg(long, value_name = "N")]
         rate: Option<u32>,
         /// Why, for the record

@@ -213,7 +213,8 @@ pub async fn find(
                 .failure
                 .as_ref()
                 .and_then(|it| it.message.as_deref());
-            let cause = cause.map_or_else(String::new, |it| format!(" ({})", crate::screen::plain(it)));
+            let cause =
+                cause.map_or_else(String::new, |it| format!(" ({})", crate::screen::plain(it)));
             return Err(Failure::Unsuccessful(format!(
                 "no step waits for a vote: the execution is {}{cause}",
                 found.execution.status

@@ -177,6 +177,9 @@ impl Driver<'_> {
             };
             self.held.expire(host.ack_wait);
             if self.calls.is_idle() && nap.is_none() && wakes.is_empty() {
+                if let Some(known) = self.execution.state.known() {
+                    crate::lifting::resume_next(host, known).await?;
+                }
                 failpoint::reach("before-acknowledge");
                 return Ok(Rest::Reached);
             }

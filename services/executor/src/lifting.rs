@@ -3,17 +3,22 @@
 //! Each of them has armed the timer [`HOLD_LIFTED`], and looked at the holds once more after that. So
 //! whoever is not listed here has seen that the hold is lifted. The message is acknowledged when all
 //! timers are set to fire: if this process dies before, another one does the rest.
+//!
+//! The calls of one agent resume one after another, because the agent made them in that order. Each gets a timer
+//! that is named after its predecessor, and the predecessor fires it with [`resume_next`].
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     event::{Event, Service},
     events::intake::HoldLifted,
     hold::PER_SECOND_MAX,
+    ids::{ExecutionId, PrincipalId, WorkspaceId},
+    operations::intent::MCP_CHANNEL,
     subject::{AggregateId, AggregateKind},
 };
 use domain::{
-    execution::{Execution, waits::HOLD_LIFTED},
+    execution::{Execution, Known, StepState, waits::HOLD_LIFTED},
     hold::Holds,
 };
 use futures::future::join_all;
@@ -27,6 +32,13 @@ use tokio::time::Instant;
 /// The most executions that are resumed in the order of their submission. Ordering reads each one's history.
 const ORDERED_MAX: usize = 1000;
 const READ_AT_ONCE: usize = 16;
+
+/// The longest time that a call waits for each earlier call of its agent, and for all of them together.
+const PREDECESSOR_MS_MAX: u64 = 60_000;
+const PREDECESSORS_MS_MAX: u64 = 15 * PREDECESSOR_MS_MAX;
+
+/// An execution to resume, with the agent whose held call it is.
+type Waiting = (AggregateId, Option<PrincipalId>);
 
 /// Sets the timers of all executions that wait for holds. Those that another hold covers wait on.
 pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
@@ -46,7 +58,12 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
     }
     tracing::info!(scope = %lifted.scope, executions = waiting.len(), "a hold is lifted");
     if waiting.len() <= ORDERED_MAX {
-        waiting = oldest_first(host, delivery, waiting).await;
+        let ordered = oldest_first(host, delivery, waiting).await;
+        waiting = if lifted.per_second.is_none() {
+            queue_calls(host, delivery, ordered).await?
+        } else {
+            ordered.into_iter().map(|(id, _)| id).collect()
+        };
     }
     let pace = u64::from(lifted.per_second.unwrap_or(PER_SECOND_MAX).max(1));
     let mut told = Instant::now();
@@ -65,12 +82,82 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
     Ok(())
 }
 
+/// Queues each call behind the previous one of its agent, and returns the executions that resume at once.
+async fn queue_calls(
+    host: &Host,
+    delivery: &Delivery,
+    ordered: Vec<Waiting>,
+) -> Result<Vec<AggregateId>, Trouble> {
+    let mut last: BTreeMap<(WorkspaceId, PrincipalId), (ExecutionId, u64)> = BTreeMap::new();
+    let mut first = Vec::new();
+    for (execution, agent) in ordered {
+        let Some((agent, id)) = agent.zip(execution.execution_id()) else {
+            first.push(execution);
+            continue;
+        };
+        let queue = (execution.workspace().clone(), agent);
+        let mut after_ms = 0;
+        if let Some((predecessor, its_ms)) = last.get(&queue) {
+            after_ms = PREDECESSORS_MS_MAX.min(its_ms + PREDECESSOR_MS_MAX);
+            host.journal
+                .arm(&follows(host, execution, *predecessor, after_ms))
+                .await?;
+            let _ = delivery.handle.in_progress().await;
+        } else {
+            first.push(execution);
+        }
+        last.insert(queue, (id, after_ms));
+    }
+    Ok(first)
+}
+
+/// Resumes the call that is queued behind this one, once this one has ended or waits for something external.
+pub async fn resume_next(host: &Host, known: &Known) -> Result<(), Trouble> {
+    let is_busy =
+        |state: &StepState| matches!(state, StepState::Proposed { .. } | StepState::Started(_));
+    let mut steps = known.steps().into_iter().flatten();
+    if !known.was_held
+        || !is_agent_call(known)
+        || (!known.is_ended() && steps.any(|(_, it)| is_busy(&it.state)))
+    {
+        return Ok(());
+    }
+    let key = key_behind(known.id);
+    for next in host
+        .journal
+        .armed(Service::Executor, &known.workspace, &key)
+        .await?
+    {
+        host.journal
+            .arm(&follows(host, next.clone(), known.id, 0))
+            .await?;
+        // Fires its other timer too, so that the next lift does not list it.
+        host.journal.arm(&goes_on(host, next, 0)).await?;
+    }
+    Ok(())
+}
+
+fn is_agent_call(known: &Known) -> bool {
+    known.intent.channel_key.as_deref() == Some(MCP_CHANNEL)
+}
+
+fn key_behind(predecessor: ExecutionId) -> String {
+    format!("behind:{predecessor}")
+}
+
+fn follows(host: &Host, execution: AggregateId, predecessor: ExecutionId, after_ms: u64) -> Timer {
+    Timer {
+        key: key_behind(predecessor),
+        ..goes_on(host, execution, after_ms)
+    }
+}
+
 /// Sorts executions by the time of their submission. One that cannot be read is still resumed.
 async fn oldest_first(
     host: &Host,
     delivery: &Delivery,
     executions: Vec<AggregateId>,
-) -> Vec<AggregateId> {
+) -> Vec<Waiting> {
     let mut dated = Vec::new();
     for batch in executions.chunks(READ_AT_ONCE) {
         dated.extend(
@@ -79,14 +166,19 @@ async fn oldest_first(
                     .await
                     .ok();
                 let known = execution.as_ref().and_then(Execution::known);
-                (known.map(|known| known.intent.received_at), id.clone())
+                let call = known.filter(|known| is_agent_call(known) && !known.is_ended());
+                let agent = call.map(|known| known.intent.actor.id.clone());
+                (
+                    known.map(|known| known.intent.received_at),
+                    (id.clone(), agent),
+                )
             }))
             .await,
         );
         let _ = delivery.handle.in_progress().await;
     }
     dated.sort_by_key(|(submitted_at, _)| *submitted_at);
-    dated.into_iter().map(|(_, id)| id).collect()
+    dated.into_iter().map(|(_, waiting)| waiting).collect()
 }
 
 /// The lifting that a message tells of. A timer stands for a message that was put off.

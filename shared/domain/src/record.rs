@@ -316,7 +316,7 @@ fn corrected(correction: &StepCorrected) -> Corrected {
 /// The steps that may have been done, each with an explanation.
 fn in_doubt(known: &Known) -> impl Iterator<Item = (&StepId, String)> {
     let steps = known.steps().into_iter().flatten();
-    steps.filter_map(|(id, step)| Some((id, step.in_doubt()?)))
+    steps.filter_map(|(id, step)| Some((id, step.unknown_outcome()?)))
 }
 
 const fn refusal(cause: RejectionCause) -> (&'static str, &'static str) {
@@ -491,14 +491,7 @@ fn doubt(step: &Step) -> Option<Doubt> {
     Some(Doubt {
         attempts: step.doubts.keys().copied().collect(),
         since: step.doubts.values().map(|doubt| doubt.since).min()?,
-        message: match &step.failure {
-            Some(failure)
-                if failure.native.is_some() && step.doubts.keys().eq([&failure.attempt]) =>
-            {
-                "the tool reported an error, which does not rule out a partial effect".to_owned()
-            }
-            Some(_) | None => step.in_doubt()?,
-        },
+        message: step.unknown_outcome()?,
     })
 }
 

@@ -526,6 +526,8 @@ export interface StepSummary {
      * way, or an earlier run that completed the step.
      */
     blockedAt?: string;
+    /** Set if the step is a completed read, which leaves no effect behind. */
+    completedRead?: boolean;
     /** Set if a person gave it other inputs than the plan. */
     corrected?: Corrected;
     /** The last instant for the end of the attempt under way, or the end of a step that lets time pass. */
@@ -1166,8 +1168,8 @@ export interface IntentSubmitInput {
     draft?: Record<string, unknown>;
     /**
      * Returns the execution of the caller's last identical request, instead of a new one, while that execution is
-     * unfinished, or for 24 hours after its end while its result is not collected with `execution.caller.report`. Ignored
-     * if the request has an idempotency key.
+     * unfinished, or for 24 hours after its end while its result is not collected with `execution.caller.report`. With a
+     * `draft`, `text` is not compared. Ignored if the request has an idempotency key.
      */
     join?: Join;
     /** `playbook` and `params` name a playbook of an installed skill. */
@@ -1308,6 +1310,11 @@ export interface Limit {
      * in `inputs`. Without any there is one count for the whole workspace.
      */
     by?: string[];
+    /**
+     * Whether input values are compared exactly. By default, letter case, whitespace and Unicode forms are normalised, so
+     * `Ann ` and `ann` share a total.
+     */
+    exactKeys?: boolean;
     /** What counts: `skill.key` for all its actions, or `skill.key/action`. */
     of: string[];
     per: Window;

@@ -610,6 +610,8 @@ export interface StepSummary {
    * way, or an earlier run that completed the step.
    */
   blockedAt?: string;
+  /** Set if the step is a completed read, which leaves no effect behind. */
+  completedRead?: boolean;
   /** Set if a person gave it other inputs than the plan. */
   corrected?: Corrected;
   /** The last instant for the end of the attempt under way, or the end of a step that lets time pass. */

@@ -3,7 +3,7 @@
 use std::{fs, path::Path, time::Duration};
 
 use bridge::{
-    file::{McpServer, Process},
+    file::{McpServer, Process, Tools},
     mcp::import,
 };
 use serde_json::json;
@@ -34,8 +34,16 @@ impl Faulty {
             .await
             .unwrap();
         assert!(offered.found.left_out.is_empty(), "{offered:?}");
+        let Tools::Mcp(mut tools) = offered.found.tools else {
+            panic!("not an MCP server");
+        };
+        // These tests make concurrent calls.
+        for action in tools.actions.values_mut() {
+            assert_eq!(action.exclusive, !action.reads_only, "{action:?}");
+            action.exclusive = false;
+        }
         Self {
-            served: Served::with(offered.found.tools).await,
+            served: Served::with(Tools::Mcp(tools)).await,
             directory,
         }
     }

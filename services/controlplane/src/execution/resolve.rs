@@ -33,7 +33,7 @@ struct What {
     /// Its effect happened: go on without calling the worker again
     #[arg(long)]
     done: bool,
-    /// Its effect did not happen: run it again, unless an agent has already received the failure
+    /// Its effect did not happen and the tool has stopped: run it again, unless an agent has received a definite failure
     #[arg(long)]
     not_done: bool,
     /// Do it again, although it may have been done

@@ -63,9 +63,6 @@ pub const CALL_ID: &str = "_callId";
 /// The beginning of the text of an intent that calls one action.
 const TEXT_PREFIX: &str = "An agent calls `";
 
-/// The channel of intents that come from agents.
-pub const CHANNEL: &str = "mcp";
-
 /// A request, and its caller.
 pub struct Request {
     pub api: Api,
@@ -193,7 +190,7 @@ impl Request {
             Repetition::Keyed(key) => (None, Some(key.as_str())),
         };
         let mut body = json!({
-            "workspaceId": self.api.workspace, "text": intent.text, "channelKey": CHANNEL,
+            "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
             "mode": intent.mode, "join": join,
         });
         if let Value::Object(fields) = &mut body {

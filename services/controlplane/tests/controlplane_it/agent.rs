@@ -342,7 +342,7 @@ impl Agent {
 
     /// Waits until a pending call is explained with this text. Each request waits for up to a second.
     pub async fn wait_until_pending_with(&self, execution: &str, reason: &str) {
-        loop {
+        for _ in 0..120 {
             let arguments = json!({ "executionId": execution, "waitSeconds": 1 });
             let result = self.call("wait_for_result", arguments).await;
             assert_eq!(
@@ -357,6 +357,7 @@ impl Agent {
                 return;
             }
         }
+        panic!("execution {execution} was never pending with `{reason}`");
     }
 
     pub async fn cancel(&self, request: u64) {

@@ -1,4 +1,4 @@
-//! Budgets on attached tools.
+//! Budgets on attached tools, also with holds and corrections.
 
 use std::fs;
 
@@ -6,14 +6,15 @@ use serde_json::{Value, json};
 
 use crate::agent::{Agent, Office, execution, pending};
 
-/// An office whose tool `set` may be called twice a month.
-async fn limited_office() -> Office {
+const TWICE: &str = r#"@id("twice") forbid (principal, action, resource == SkillAction::"office/set")
+    unless { context has limits.sets && context.limits.sets.count <= 2 };"#;
+
+/// An office with a policy on the monthly number of calls of `set`.
+async fn limited_office(policy: &str) -> Office {
     let office = Office::open().await;
     let directory = office.world.directory.path().join("bundle");
     let path = directory.to_str().unwrap();
     office.world.ask(&["policy", "default", "--write", path]);
-    let policy = r#"@id("twice") forbid (principal, action, resource == SkillAction::"office/set")
-        unless { context has limits.sets && context.limits.sets.count <= 2 };"#;
     fs::write(directory.join("own.cedar"), policy).unwrap();
     let file = directory.join("bundle.json");
     let mut bundle: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
@@ -32,7 +33,7 @@ async fn sets(agent: &Agent, tool: &str, count: usize) -> Value {
 
 #[tokio::test]
 async fn a_denied_plan_uses_none_of_the_budget() {
-    let office = limited_office().await;
+    let office = limited_office(TWICE).await;
     let agent = office.patient_agent().await;
     assert_eq!(sets(&agent, "preview_plan", 3).await, "denied");
     assert_eq!(sets(&agent, "submit_plan", 3).await, "denied");
@@ -44,7 +45,7 @@ async fn a_denied_plan_uses_none_of_the_budget() {
 
 #[tokio::test]
 async fn a_cancelled_call_that_was_never_sent_releases_the_budget() {
-    let mut office = limited_office().await;
+    let mut office = limited_office(TWICE).await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     office.stop_server();
     let id = pending(&agent.call("office__set", json!({})).await);
@@ -65,5 +66,67 @@ async fn a_cancelled_call_that_was_never_sent_releases_the_budget() {
     assert_eq!(sets(&patient, "submit_plan", 2).await, "completed");
     assert_eq!(sets(&patient, "submit_plan", 1).await, "denied");
     assert_eq!(office.calls().len(), 2);
+    office.replays_without_differences();
+}
+
+/// With a budget, each call waits for a verdict before it starts.
+#[tokio::test]
+async fn held_calls_resume_in_order_and_one_at_a_time() {
+    let office = limited_office(&TWICE.replace("<= 2", "<= 9")).await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    office.world.ask(&["hold", "place", "--skill", "office"]);
+    let calls: Vec<Value> = (0..6).map(|n| json!({ "n": n, "slow": n == 0 })).collect();
+    let mut ids = Vec::new();
+    for call in &calls {
+        ids.push(pending(&agent.call("office__set", call.clone()).await));
+        agent
+            .wait_until_pending_with(ids.last().unwrap(), "is held")
+            .await;
+    }
+    office.world.ask(&["execution", "cancel", &ids.remove(2)]);
+    office.world.ask(&["hold", "lift", "--skill", "office"]);
+    office.slow_call.wait();
+    for id in ids.iter().skip(1) {
+        let steps = &office.world.ask(&["execution", "get", id])["execution"]["steps"];
+        assert_eq!(steps[0]["attempts"], 0, "{steps}");
+    }
+    office.slow_call.wait();
+    for id in &ids {
+        assert_eq!(
+            execution(&patient.wait_for(id).await)["status"],
+            "completed"
+        );
+    }
+    let sent: Vec<Value> = office.calls().iter().map(|it| it["n"].clone()).collect();
+    assert_eq!(sent, [0, 1, 3, 4, 5]);
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_correction_does_not_remove_the_need_for_approval() {
+    let policy = r#"@id("first") forbid (principal, action == Action::"runAutonomous", resource)
+        when { context has limits.sets && context.limits.sets.count > 1 };"#;
+    let office = limited_office(policy).await;
+    let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
+    patient.call("office__set", json!({})).await;
+    let id = pending(&agent.call("office__set", json!({ "n": 1 })).await);
+    agent.wait_until_pending_with(&id, "waits for").await;
+    // The new policy would allow the corrected call without approval.
+    let bundle = office.world.directory.path().join("bundle");
+    fs::write(bundle.join("own.cedar"), policy.replace("> 1", "> 9")).unwrap();
+    office
+        .world
+        .ask(&["policy", "activate", bundle.to_str().unwrap()]);
+    let inputs = ["--inputs", r#"{"n": 2}"#, "--reason", "wrong number"];
+    office
+        .world
+        .ask(&[&["execution", "correct", &id, "call"], &inputs[..]].concat());
+    agent
+        .wait_until_pending_with(&id, "required approval before its inputs were corrected")
+        .await;
+    assert_eq!(office.calls().len(), 1);
+    office.approve(&id);
+    patient.wait_for(&id).await;
+    assert_eq!(office.calls(), [json!({}), json!({ "n": 2 })]);
     office.replays_without_differences();
 }

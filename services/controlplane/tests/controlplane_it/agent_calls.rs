@@ -433,13 +433,15 @@ async fn a_hold_on_an_actor_without_executions_gives_a_warning() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_waiting_call_learns_its_execution_id_at_shutdown() {
     let office = Office::open().await;
     let patient = office.patient_agent().await;
     let call = json!({ "name": "office__set", "arguments": { "slow": true } });
     let response = tokio::spawn(async move { patient.request("tools/call", call).await });
-    office.slow_call.wait();
+    let slow_call = std::sync::Arc::clone(&office.slow_call);
+    let started = tokio::task::spawn_blocking(move || slow_call.wait());
+    started.await.unwrap();
     office.world.process().term();
     let response = response.await.unwrap();
     office.slow_call.wait();

@@ -387,3 +387,19 @@ async fn a_completed_read_is_not_a_partial_effect() {
         assert!(!failed.to_string().contains(advice), "{failed}");
     }
 }
+
+#[tokio::test]
+async fn an_approver_is_warned_of_a_misspelt_input() {
+    let office = Office::open().await;
+    let agent = office.agent(0).await;
+    let id = pending(&agent.call("office__send", json!({ "dryrun": true })).await);
+    agent.wait_until_pending_with(&id, "waits for").await;
+    let prompt = office
+        .world
+        .type_in(&["execution", "approve", &id, "--yes"])
+        .out;
+    assert!(
+        prompt.contains("may ignore the unknown input `/dryrun`"),
+        "{prompt}"
+    );
+}

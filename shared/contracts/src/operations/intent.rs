@@ -61,3 +61,6 @@ pub enum Join {
     /// Only an execution that requires approval. Use this for reads, whose results must be current.
     IfApprovalRequired,
 }
+
+/// The `channelKey` of the intents that agents submit over MCP.
+pub const MCP_CHANNEL: &str = "mcp";

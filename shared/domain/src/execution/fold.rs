@@ -80,6 +80,7 @@ fn first(recorded: &Recorded) -> Execution {
         signals: BTreeMap::new(),
         comment: None,
         caller: Caller::Waiting,
+        was_held: false,
         rules: Rules::NEWEST,
     }))
 }

@@ -169,6 +169,16 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later require approval for a corrected step if its earlier inputs did.
+    pub(crate) const fn keep_approval_after_correction(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later warn approvers of an input that resembles a declared field.
+    pub(crate) const fn warn_of_misspelt_inputs(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later show approvers the error that left an outcome unknown.
     pub(crate) const fn quote_errors_to_approvers(self) -> bool {
         self.0 >= 3

@@ -63,6 +63,8 @@ pub struct Known {
     /// The last comment.
     pub comment: Option<Arc<ExecutionCommented>>,
     pub caller: Caller,
+    /// True if a step has ever waited for a hold.
+    pub was_held: bool,
     /// The rules of the next decision: the newest, unless replay derives an older decision again.
     pub rules: Rules,
 }

@@ -43,6 +43,8 @@ pub struct Step {
     pub over_at: u64,
     /// The inputs that a person gave in place of the plan's.
     pub corrected: Option<Arc<StepCorrected>>,
+    /// True if the step was corrected after it had required approval. It then still requires approval.
+    pub keeps_approval: bool,
     /// How often it was done again after it had been over. Each time it has a key of its own.
     pub generation: u32,
     /// The last attempt before that. No result of it counts any more.
@@ -220,6 +222,7 @@ impl Step {
             undone: false,
             over_at: 0,
             corrected: None,
+            keeps_approval: false,
             generation: 0,
             reopened_after: 0,
             attempts: 0,
@@ -315,6 +318,18 @@ impl Step {
         Some(format!(
             "may have been done already: {attempts}, and nobody knows whether its effect happened"
         ))
+    }
+
+    /// Like [`Self::in_doubt`], but distinguishes a tool's error from a missing response. It is never stored.
+    pub fn unknown_outcome(&self) -> Option<String> {
+        let is_tool_error =
+            |it: &Arc<StepFailed>| it.native.is_some() && self.doubts.keys().eq([&it.attempt]);
+        if self.failure.as_ref().is_some_and(is_tool_error) {
+            return Some(
+                "may have had a partial effect, because its tool reported an error".to_owned(),
+            );
+        }
+        self.in_doubt()
     }
 
     /// Like [`Self::in_doubt`], with the message of the last error. An approver needs it to decide whether

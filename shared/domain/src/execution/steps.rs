@@ -2,6 +2,7 @@
 //!
 //! * [`permission`]: whether policy and people let the step start
 //! * [`skipping`]: whether the step is left out
+//! * [`warnings`]: what its approvers are warned of
 
 use std::sync::Arc;
 
@@ -39,6 +40,7 @@ use crate::{
 
 mod permission;
 mod skipping;
+mod warnings;
 
 pub use super::step::idempotency_key;
 
@@ -251,14 +253,7 @@ fn to_start(
             run_id,
             step_id: step.id.clone(),
             blocked_at: context.now,
-            reason: match run
-                .doubt_about_undone(step)
-                .or_else(|| state.in_doubt_with_error())
-            {
-                // Voters must see first that the step may have been done already.
-                Some(doubt) if known.rules.ask_before_repeat() => format!("{doubt}; {reason}"),
-                Some(_) | None => reason,
-            },
+            reason: warnings::before(reason, known.rules, run, (step, state), skill, &inputs),
             block_id: block_id(known.id, &step.id, state.blocks + 1),
             plan_hash: run.judged.compiled.deterministic_hash,
             inputs_digest,

@@ -1,4 +1,4 @@
-//! Finds fields that were mistyped while a value was edited. An open schema accepts them, and the tool then
+//! Finds mistyped fields in a new or edited value. An open schema accepts them, and the tool then
 //! ignores them: `dryrun` in place of `dryRun` turns a preview into a real change.
 
 use contracts::wording::slips;

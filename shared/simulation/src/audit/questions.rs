@@ -127,14 +127,16 @@ impl Execution {
                 format!("step `{id}` is blocked without a verdict"),
             );
         };
-        let in_doubt = step.is_some_and(|step| self.undoes_in_doubt(step));
+        let in_doubt = step.is_some_and(|step| step.keeps_approval || self.undoes_in_doubt(step));
         self.asks_for(event, verdict, in_doubt)?;
+        let tier = verdict.tier;
+        self.step(id)?.was_blocked = true;
         let block = Block {
             id: event.block_id,
             rule: event.approval.clone(),
             plan_hash: event.plan_hash,
             inputs_digest: event.inputs_digest,
-            tier: verdict.tier,
+            tier,
             expires_at: event.expires_at,
             approved: BTreeSet::new(),
         };

@@ -72,6 +72,7 @@ impl Execution {
             format!("step `{id}` was corrected at {:?}", step.state)
         })?;
         step.block = None;
+        step.keeps_approval = step.was_blocked;
         step.corrected = Some(event.inputs.clone());
         Ok(())
     }

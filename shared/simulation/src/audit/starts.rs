@@ -210,6 +210,7 @@ impl Execution {
         let by_people = verdict.verdict == Verdict::Assist
             || verdict.tier >= RiskTier::High
             || self.run_mode == Mode::Assist
+            || step.keeps_approval
             || self.undoes_in_doubt(step);
         if !by_people {
             return Ok(());

@@ -30,6 +30,9 @@ pub(super) struct Step {
     pub undoes: Option<StepId>,
     pub is_undone: bool,
     pub is_read: bool,
+    /// True if the step was corrected after it had waited for approval.
+    pub keeps_approval: bool,
+    pub was_blocked: bool,
     /// The version of the event that ended the last attempt.
     pub over_at: u64,
     /// The attempts that may have had their effect, whatever was decided since.
@@ -160,6 +163,8 @@ impl Step {
             undoes: step.undoes.clone(),
             is_undone: false,
             is_read: false,
+            keeps_approval: false,
+            was_blocked: false,
             over_at: 0,
             may_be_done: BTreeSet::new(),
             output: None,

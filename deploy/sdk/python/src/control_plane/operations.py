@@ -644,6 +644,8 @@ class StepSummary(TypedDict):
     # The time since which the step waits for votes, or last did. This member and the next ones describe the run under
     # way, or an earlier run that completed the step.
     blockedAt: NotRequired[str]
+    # Set if the step is a completed read, which leaves no effect behind.
+    completedRead: NotRequired[bool]
     # Set if a person gave it other inputs than the plan.
     corrected: NotRequired[Corrected]
     # The last instant for the end of the attempt under way, or the end of a step that lets time pass.

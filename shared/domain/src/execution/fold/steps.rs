@@ -74,6 +74,7 @@ pub(super) fn held(known: &mut Known, event: &ExecutionHeld) -> Fold {
     if event.held.iter().all(|held| held.steps.is_empty()) {
         return Err("it holds no step".to_owned());
     }
+    known.was_held = true;
     for step in running(known, event.run_id)?.steps.values_mut() {
         step.held = None;
     }
@@ -380,6 +381,8 @@ pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
     }
     step.block = None;
     step.corrected = Some(Arc::clone(event));
+    step.keeps_approval =
+        step.blocks > 0 && Rules::of(event.rules).is_none_or(Rules::keep_approval_after_correction);
     Ok(())
 }
 

@@ -70,7 +70,7 @@ pub(super) fn of(
         Some(_) => Permission::Given,
         None => Permission::ByPeople {
             rule: approval(verdict),
-            reason: block_reason(run, step, verdict),
+            reason: block_reason(run, step, state, verdict),
         },
     }
 }
@@ -87,7 +87,9 @@ pub(in crate::execution) fn leave(
     match verdict.verdict {
         Verdict::Blocked => None,
         Verdict::Autonomous
-            if !by_people(run, verdict) && run.doubt_about_undone(step).is_none() =>
+            if !by_people(run, verdict)
+                && !state.keeps_approval
+                && run.doubt_about_undone(step).is_none() =>
         {
             Some(Leave::Policy)
         }
@@ -104,8 +106,10 @@ pub(in crate::execution) fn leave(
 
 /// Returns whether people approve the step before it runs.
 pub(in crate::execution) fn asks_people(run: &Run, step: &StepId) -> bool {
-    run.verdict(step)
-        .is_none_or(|verdict| by_people(run, verdict) || verdict.verdict != Verdict::Autonomous)
+    run.steps.get(step).is_some_and(|it| it.keeps_approval)
+        || run
+            .verdict(step)
+            .is_none_or(|verdict| by_people(run, verdict) || verdict.verdict != Verdict::Autonomous)
 }
 
 /// High risk never runs without a human, whatever a policy says.
@@ -172,7 +176,10 @@ fn stands(
         && block.opened.plan_hash == plan_hash
 }
 
-fn block_reason(run: &Run, step: &PlanStep, verdict: &StepVerdict) -> String {
+fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict) -> String {
+    if state.keeps_approval && verdict.verdict == Verdict::Autonomous {
+        return "the step required approval before its inputs were corrected".to_owned();
+    }
     if !verdict.reasons.is_empty() {
         return verdict.reasons.join("; ");
     }
