@@ -341,10 +341,9 @@ fn findings(known: &Known) -> Option<&[Finding]> {
     }
 }
 
-fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
-    let verdict = verdict(known, &plan_step.id);
-    let step = known.steps().and_then(|steps| steps.get(&plan_step.id));
-    let mut summary = StepSummary {
+/// The summary of a step that has no state yet.
+fn planned(known: &Known, plan_step: &PlanStep, verdict: Option<&StepVerdict>) -> StepSummary {
+    StepSummary {
         id: plan_step.id.clone(),
         uses: plan_step.uses.clone(),
         action: plan_step.action.clone(),
@@ -380,7 +379,13 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         output_deviations: None,
         awaits_tool: None,
         completed_read: None,
-    };
+    }
+}
+
+fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
+    let verdict = verdict(known, &plan_step.id);
+    let step = known.steps().and_then(|steps| steps.get(&plan_step.id));
+    let mut summary = planned(known, plan_step, verdict);
     let Some(step) = step else {
         return summary;
     };

@@ -244,9 +244,10 @@ impl Request {
             let request = (session, &self.context.id);
             self.requests.add(&self.api, request, id, is_started).await;
         }
-        let followed = Box::pin(async {
+        let followed = async {
             let stop = self.server_stop.clone().unwrap_or_default();
-            let followed = stop.run_until_cancelled(self.follow(id, patience, is_started));
+            let followed =
+                stop.run_until_cancelled(Box::pin(self.follow(id, patience, is_started)));
             followed.await.unwrap_or_else(|| {
                 let message = format!(
                     "the server is shutting down, and execution {id} may still run. Call `wait_for_result` with \
@@ -254,7 +255,7 @@ impl Request {
                 );
                 Err(ErrorData::internal_error(message, None))
             })
-        });
+        };
         let Some(output) = self.context.ct.run_until_cancelled(followed).await else {
             self.abandon(id, is_started).await;
             return Err(ErrorData::internal_error("the request was cancelled", None));
