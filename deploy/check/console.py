@@ -27,7 +27,41 @@ sys.dont_write_bytecode = True
 
 from check import Failed, Processes, environment, expect, node, run_parts  # noqa: E402
 
-WITHIN_S = 300
+WITHIN_S = 420
+DIGEST = "sha256:" + "0" * 64
+# A skill that moves money. The walk approves none of its steps, so it needs no worker.
+BANK = {
+    "schemaVersion": "1.0.0",
+    "skill": {"key": "walk.bank", "version": "1.0.0", "entryPoint": "nats:walk-bank"},
+    "publisher": {"id": "development", "provenance": "development"},
+    "artifact": {"digest": DIGEST, "files": [{"path": "worker.py", "digest": DIGEST, "size": 1}]},
+    "compatibility": {
+        "contractsSpec": {"minVersion": "1.0.0"},
+        "controlPlaneFeature": {"minVersion": "1.0.0"},
+        "requiredCapabilities": [{"key": "control-plane.core"}, {"key": "control-plane.approval"}],
+    },
+    "metadata": {
+        "description": "Payments for the browser walk",
+        "actions": {
+            "pay": {
+                "description": "Pays a customer",
+                "input": {
+                    "type": "object",
+                    "required": ["amountMinor", "currency"],
+                    "properties": {
+                        "to": {"type": "string"},
+                        "amountMinor": {"type": "integer"},
+                        "currency": {"type": "string"},
+                    },
+                },
+                "output": {},
+                "effect": "money",
+                "risk": "medium",
+                "amount": {"minor": "/amountMinor", "currency": "/currency"},
+            }
+        },
+    },
+}
 
 
 class Check:
@@ -68,6 +102,13 @@ class Check:
         self.processes.until(provider, log, "Maria signs in at")
         return file
 
+    def install_bank(self) -> None:
+        manifest, signed = self.root / "bank.json", self.root / "bank.signed.json"
+        manifest.write_text(json.dumps(BANK))
+        skill = ["controlplane", "--context", str(self.root / ".control-plane" / "context.json"), "skill"]
+        self.run(*skill, "sign", str(manifest), "--out", str(signed))
+        self.run(*skill, "install", str(signed))
+
     def walk(self) -> None:
         env = {**self.env, "CONTROL_PLANE_IDENTITY_PROVIDERS_FILE": str(self.provider())}
         log = self.root / "up.log"
@@ -78,9 +119,10 @@ class Check:
         expect(links, "`up` prints no link to sign in with", log.read_text())
         context = json.loads((self.root / ".control-plane" / "context.json").read_text())
         tokens = {name: identity["token"] for name, identity in context["identities"].items()}
+        self.install_bank()
         self.run("npm", "run", "e2e", "--", "--link", links[0], "--submitter", tokens["submitter"],
                  "--operator", tokens["admin"], "--projector", str(child(up.pid, "projector")),
-                 "--out", str(self.pictures))  # fmt: skip
+                 "--payment", "walk.bank/pay", "--out", str(self.pictures))  # fmt: skip
 
 
 def child(parent: int, name: str) -> int:

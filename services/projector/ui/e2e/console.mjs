@@ -6,7 +6,8 @@
 // `--link` is a link that signs an approver in; the submitter asks for what is voted on. `--operator` is the token
 // of somebody who may retry, and `--projector` the process that is killed once. Where people can sign in at an
 // identity provider, it is that of `provider.mjs`. Pictures of every page go to `--out`. `chromium` is taken from
-// PATH.
+// PATH. `--payment` is an installed action that moves money. `--dist DIR` serves the scripts and styles of a local
+// build instead of those embedded in the server.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -14,6 +15,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { parseArgs } from 'node:util';
 import { chromium } from 'playwright-core';
+import { paymentSteps } from './payments.mjs';
 
 const { values: options } = parseArgs({
   options: {
@@ -23,6 +25,8 @@ const { values: options } = parseArgs({
     submitter: { type: 'string' },
     operator: { type: 'string' },
     projector: { type: 'string' },
+    payment: { type: 'string' },
+    dist: { type: 'string' },
     out: { type: 'string', default: 'pictures' },
   },
 });
@@ -38,7 +42,18 @@ const browser = await chromium.launch({
   chromiumSandbox: process.getuid?.() !== 0,
   args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update'],
 });
-const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, colorScheme: 'light' });
+
+async function newContext(settings) {
+  const created = await browser.newContext(settings);
+  if (options.dist) {
+    await created.route(`${base}/assets/*`, (route) =>
+      route.fulfill({ path: options.dist + new URL(route.request().url()).pathname }),
+    );
+  }
+  return created;
+}
+
+const context = await newContext({ viewport: { width: 1440, height: 900 }, colorScheme: 'light' });
 const own = await context.newPage();
 const page = own;
 page.setDefaultTimeout(20_000);
@@ -110,7 +125,7 @@ let approved;
 
 /** Another browser, with a page of the console. */
 async function visitor(path, token) {
-  const other = await browser.newContext({ viewport: DESK });
+  const other = await newContext({ viewport: DESK });
   if (token) await other.addCookies([{ name: 'control-plane', value: token, url: base }]);
   const opened = await other.newPage();
   opened.setDefaultTimeout(20_000);
@@ -255,6 +270,8 @@ const story = {
     await page.getByRole('heading', { name: '1 of 1 votes counted' }).waitFor();
     await page.getByRole('button', { name: 'Done' }).click();
   },
+
+  ...paymentSteps({ page, base, run, action: options.payment, ask, look, signInAtProvider }),
 
   async 'slide through a trace'() {
     await page.goto(`${base}/executions/${approved}`);

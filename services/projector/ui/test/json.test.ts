@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Digits, type Members, parseJson, printJson, withoutLiterals } from '../src/api/json';
+import { Digits, type Members, parseJson, printJson } from '../src/api/json';
 
 test('keeps numbers that a double would change', () => {
   for (const source of [
@@ -39,10 +39,4 @@ test('refuses what is not JSON', () => {
   for (const text of ['[12345678901234567890', '{"a": 12345678901234567890,}', '[1.50] x', '["a\\"']) {
     expect(() => parseJson(text)).toThrow(SyntaxError);
   }
-});
-
-test('unwraps each literal once and keeps its digits', () => {
-  const planned = parseJson('{"a": [{"$literal": {"$literal": {"$gte": 18446744073709551615}}}]}');
-  const printed = printJson(withoutLiterals(planned)).replace(/\s/g, '');
-  expect(printed).toBe('{"a":[{"$literal":{"$gte":18446744073709551615}}]}');
 });

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import type { Members } from '../src/api/json';
 import { axisOf } from '../src/model/axis';
 import { type Moment, stateAt, statusAfter } from '../src/model/history';
-import { money } from '../src/model/money';
 import { age, duration } from '../src/model/time';
 import { sentence, standingOf, stepStanding, voters } from '../src/model/words';
 
@@ -121,13 +120,6 @@ test('names who may vote', () => {
   expect(voters([{ grant: 'execution.approve' }])).toBe('an approver');
   expect(voters([{ principal: 'lead' }, { principal: 'deputy' }])).toBe('lead or deputy');
   expect(voters([{ grant: 'team.finance' }], 2)).toBe('two of those with the grant team.finance');
-});
-
-test('amounts keep their digits', () => {
-  expect(money({ currency: 'EUR', minor: 2450 })).toBe('24.50 EUR');
-  expect(money({ currency: 'EUR', minor: 5 })).toBe('0.05 EUR');
-  expect(money({ currency: 'JPY', minor: 1200000 })).toBe('1,200,000 JPY');
-  expect(money({ currency: 'KWD', minor: -1234 })).toBe('−1.234 KWD');
 });
 
 test('lengths of time', () => {

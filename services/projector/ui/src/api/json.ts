@@ -140,11 +140,3 @@ export function printJson(value: Json, indent = ''): string {
   }
   return JSON.stringify(value);
 }
-
-/** The inputs of a planned step as its worker receives them: each `$literal` is replaced by its content. */
-export function withoutLiterals(value: Json): Json {
-  if (Array.isArray(value)) return value.map(withoutLiterals);
-  if (value === null || typeof value !== 'object' || value instanceof Digits) return value;
-  if (value.$literal !== undefined) return value.$literal;
-  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, withoutLiterals(item)]));
-}

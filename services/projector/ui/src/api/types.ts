@@ -57,6 +57,8 @@ export interface OpenApproval {
   blockId: string;
   deputies?: DeputyPeriod[] | null;
   eligible: Eligible[];
+  /** Principals who cannot approve because they wrote or changed the inputs. */
+  excluded?: string[] | null;
   expiresAt: string;
   inputsDigest: string;
   planHash: string;
@@ -92,6 +94,7 @@ export interface StepSummary {
   undoes?: string | null;
   skippedBecause?: string | null;
   votes?: { by: string; approves: boolean; at: string }[] | null;
+  awaitedSignal?: string | null;
   mayResolve?: boolean | null;
   outputDeviations?: number | null;
   resolved?: { resolution: Resolution; by: string; at: string; reason: string } | null;
@@ -122,6 +125,9 @@ export interface ExecutionRecord {
   failure?: Failure | null;
   findings?: Finding[];
   mayHaveBeenDone?: string[];
+  mayRetry?: boolean | null;
+  /** The compensation steps that a retry runs again. */
+  unfinishedCompensations?: string[] | null;
   mode?: Mode | null;
   planHash?: string | null;
   planId?: string | null;
@@ -159,6 +165,7 @@ export interface Explanation {
 export interface ExecutionAnswer {
   execution: ExecutionRecord;
   explanation?: Explanation[] | null;
+  values?: { stepId: string; inputs?: Json }[] | null;
 }
 
 export interface Incident {
@@ -237,9 +244,26 @@ export interface Page<T> {
   position?: string | null;
 }
 
-export interface Amount {
-  currency: string;
-  minor: number | Digits;
+export interface FieldChange {
+  path: string;
+  before?: Json;
+  after?: Json;
+}
+
+export interface InputChange {
+  kind: 'correction' | 'output' | 'signal';
+  stepId: string;
+  by: string;
+  at: string;
+  reason?: string | null;
+  fields?: FieldChange[] | null;
+  hasMoreFields?: boolean | null;
+}
+
+export interface EarlierEffect {
+  status: AlikeStep['status'];
+  at: string;
+  amountText?: string | null;
 }
 
 export interface AlikeStep {
@@ -260,7 +284,13 @@ export interface ApprovalSummary {
   actorId?: string | null;
   alike?: AlikeStep[];
   callerDisconnectedAt?: string | null;
-  amount?: Amount | null;
+  /** Formatted by the server. The console never formats money. */
+  amountText?: string | null;
+  changes?: InputChange[] | null;
+  earlierEffects?: EarlierEffect[] | null;
+  /** The last five comments. */
+  comments?: Comment[] | null;
+  commentCount?: number | null;
   inputs?: Json;
   inputsAreCut?: boolean | null;
   text?: string | null;

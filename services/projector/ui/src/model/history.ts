@@ -104,6 +104,7 @@ export interface StepState {
   error?: { code: string; message?: string | undefined } | undefined;
   nextAttemptAt?: number | undefined;
   isDoubtful?: boolean;
+  awaitedSignal?: string | undefined;
   /** The hold that it waits for. */
   hold?: Hold | undefined;
   resolved?: Word | undefined;
@@ -313,6 +314,14 @@ function apply(state: State, moment: Moment, planned: readonly StepSummary[]) {
       hold(state, (data.held ?? []) as unknown as HeldSteps[]);
       return;
     case 'execution.retry.requested':
+      if (texts(data.compensations).length > 0) {
+        // The rollback resumes. All other steps keep their outcome.
+        for (const id of texts(data.compensations)) {
+          reset(stepOf(state, id));
+          stepOf(state, id).skippedBecause = undefined;
+        }
+        return;
+      }
       state.failure = undefined;
       for (const one of state.steps.values()) {
         const isOver = one.status === 'completed' || one.skippedBecause !== undefined;
@@ -351,6 +360,7 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
       return;
     case 'execution.step.judged':
       judge(step, data);
+      if (step.corrected) state.tier = highestTier(state);
       step.status = data.verdict === 'autonomous' ? 'permitted' : 'proposed';
       return;
     case 'execution.step.blocked': {
@@ -512,6 +522,13 @@ function judge(step: StepState, verdict: Members) {
   step.policyIds = texts(verdict.policyIds);
 }
 
+const TIERS: RiskTier[] = ['blocked', 'high', 'medium', 'low'];
+
+function highestTier({ steps }: State): RiskTier | undefined {
+  const tiers = new Set([...steps.values()].map(({ tier }) => tier));
+  return TIERS.find((tier) => tiers.has(tier));
+}
+
 /** Every other step waits for no hold. */
 function hold(state: State, held: readonly HeldSteps[]) {
   for (const step of state.steps.values()) step.hold = undefined;
@@ -540,7 +557,10 @@ function close(state: State, at: number, isEnd: boolean) {
     endSpan(step, at);
     step.block = undefined;
     step.hold = undefined;
-    if (isEnd && !['completed', 'failed', 'compensated'].includes(step.status)) {
+    if (
+      (isEnd || step.status === 'blocked') &&
+      !['completed', 'failed', 'compensated'].includes(step.status)
+    ) {
       step.status = step.status === 'retry_wait' ? 'failed' : 'skipped';
     }
   }

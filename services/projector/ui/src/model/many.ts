@@ -174,8 +174,14 @@ async function oneByOne(
   await Promise.all(Array.from({ length: AT_ONCE }, worker));
 }
 
-/** Does it to one execution. `confirm` names the steps that may be done a second time. */
-export async function perform(deed: Deed, executionId: string, reason: string, confirm: string[] = []) {
+/** Applies an action to one execution. A retry starts at `from`, and may repeat the steps in `confirm`. */
+export async function perform(
+  deed: Deed,
+  executionId: string,
+  reason: string,
+  confirm: string[] = [],
+  from?: string,
+) {
   const by = me.value?.id;
   const why = reason.trim() ? { reason: reason.trim() } : {};
   if (deed === 'cancel') return post(`/v1/executions/${executionId}/cancel`, { cancelledBy: by, ...why });
@@ -183,5 +189,5 @@ export async function perform(deed: Deed, executionId: string, reason: string, c
   const run = `/v1/runs/${encodeURIComponent(execution.runId ?? `${executionId}:1`)}`;
   if (deed === 'pause') return post(`${run}/pause`, { pausedBy: by, ...why });
   if (deed === 'resume') return post(`${run}/resume`, { resumedBy: by });
-  return post(`${run}/retry`, { retriedBy: by, ...why, ...(confirm.length > 0 ? { confirm } : {}) });
+  return post(`${run}/retry`, { retriedBy: by, from, ...why, ...(confirm.length > 0 ? { confirm } : {}) });
 }

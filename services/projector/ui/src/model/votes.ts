@@ -12,6 +12,9 @@ export type Outcome =
   | { kind: 'changed'; words: string }
   | { kind: 'refused'; words: string };
 
+/** The outcome of an approval while it was displayed, including a decision by another user. */
+export type Fate = Outcome | { kind: 'elsewhere'; words: string };
+
 const DECIDED: Record<string, string> = {
   NO_OPEN_BLOCK: 'This was decided in the meantime.',
   EXECUTION_ENDED: 'The execution has ended in the meantime.',

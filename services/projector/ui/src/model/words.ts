@@ -1,6 +1,7 @@
 /** How states are told and shown. A tone is a colour and a shape, and it always means the same. */
 import type { Eligible, ExecutionSummary, Resolution, RiskTier, StepStatus } from '../api/types';
-import type { Ballot, Moment, State, StepState } from './history';
+import { budgetChange } from './budget';
+import { type Ballot, isTold, type Moment, type State, type StepState } from './history';
 import { age, duration } from './time';
 
 export type Tone =
@@ -47,7 +48,7 @@ export function standing(
     case 'running':
       if (waitsFor.includes('approval')) return { tone: 'person', word: 'Waits for approval' };
       if (waitsFor.includes('hold')) return { tone: 'held', word: 'On hold' };
-      if (waitsFor.includes('signal')) return { tone: 'active', word: 'Waits for a message' };
+      if (waitsFor.includes('signal')) return { tone: 'active', word: 'Waits for a signal' };
       if (waitsFor.includes('retry')) return { tone: 'held', word: 'Tries again soon' };
       if (waitsFor.includes('completion')) return { tone: 'active', word: 'With its worker' };
       return { tone: 'active', word: 'Running' };
@@ -87,8 +88,13 @@ const STEPS: Record<StepStatus, Standing> = {
 };
 
 export function stepStanding(
-  step: Pick<StepState, 'status'> & { skippedBecause?: string | null | undefined; ballots?: Ballot[] },
+  step: Pick<StepState, 'status'> & {
+    skippedBecause?: string | null | undefined;
+    ballots?: Ballot[];
+    awaitedSignal?: string | null | undefined;
+  },
 ): Standing {
+  if (step.awaitedSignal && step.status === 'waiting') return { tone: 'active', word: 'Waits for a signal' };
   if (step.status === 'skipped' && step.skippedBecause) return { tone: 'idle', word: 'Skipped' };
   if (step.status === 'failed' && step.ballots?.some((ballot) => !ballot.isFor)) {
     return { tone: 'refused', word: 'Rejected' };
@@ -104,6 +110,7 @@ export function standingOf(state: State): Standing {
   else if (steps.some((step) => step.status === 'started')) waitingFor.length = 0;
   else if (steps.some((step) => step.hold)) waitingFor.push('hold');
   else if (steps.some((step) => step.status === 'retry_wait')) waitingFor.push('retry');
+  else if (steps.some((step) => step.awaitedSignal)) waitingFor.push('signal');
   else if (steps.some((step) => step.status === 'waiting')) waitingFor.push('completion');
   if (state.status === 'verified' && state.start === 'manual' && !state.runId) waitingFor.push('start');
   return standing({
@@ -176,6 +183,9 @@ function tell(state: State, now: number): string {
     case 'paused':
       return `Paused by ${state.word?.by ?? 'somebody'} ${age(now - state.at)} ago${word}`;
     case 'stopping':
+      if (steps.some((step) => step.undoes && isTold(step))) {
+        return state.word ? `Rolling back after ${state.word.by} stopped it${word}` : 'Rolling back';
+      }
       return state.word
         ? `${state.word.by} stopped it, and what is under way ends${word}`
         : 'Stops, and what is under way ends';
@@ -219,6 +229,9 @@ function running(
     return `${long(block.since, 'Waits', 'waited')} for ${who} to decide on ${first.id}${others}${because([block.reason])}`;
   }
   const busy = steps.filter((step) => step.status === 'started' || step.status === 'waiting');
+  const signals = busy.flatMap((step) => step.awaitedSignal ?? []);
+  if (busy.length > 0 && signals.length === busy.length)
+    return `Waits for the signal ${list([...new Set(signals)], 'and')}`;
   if (busy.length > 0) {
     const names =
       busy.length > 3
@@ -356,7 +369,7 @@ export function happening({ event, data }: Moment): string {
     case 'execution.step.reported':
       return `Reported as ${String(data.outcome)}`;
     case 'execution.step.corrected':
-      return 'gave it other inputs';
+      return 'corrected the inputs';
     case 'execution.step.reopened':
       return 'wants it done again';
     case 'execution.step.resolved':
@@ -376,7 +389,7 @@ export function happening({ event, data }: Moment): string {
     case 'execution.resumed':
       return 'resumed';
     case 'execution.retry.requested':
-      return 'asked to try again';
+      return Array.isArray(data.compensations) ? 'retried a compensation' : 'asked to try again';
     case 'execution.stopping':
       return 'Stopping';
     case 'execution.completed':
@@ -397,6 +410,8 @@ export function happening({ event, data }: Moment): string {
       return 'Policy decides from now on';
     case 'policy.refused':
       return 'Policy refused';
+    case 'budget.updated':
+      return budgetChange(data);
     case 'hold.placed':
       return `placed a hold: ${covered(String(data.scope))}`;
     case 'hold.lifted':

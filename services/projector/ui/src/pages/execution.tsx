@@ -3,9 +3,11 @@ import { download, get, may, Problem } from '../api/client';
 import { reached } from '../api/shared';
 import type { ExecutionAnswer } from '../api/types';
 import { hasEnded, type Moment, type State, stateAt, stateOfRecord } from '../model/history';
+import { withRecord } from '../model/record';
 import { clock } from '../model/time';
 import { happening, sentence, standingOf } from '../model/words';
 import { Comments } from '../parts/comments';
+import { UnfinishedCompensations } from '../parts/compensations';
 import { Deeds } from '../parts/deeds';
 import { Disconnected } from '../parts/disconnected';
 import { Events } from '../parts/events';
@@ -36,10 +38,11 @@ export function Execution({ id }: { id: string }) {
   const planned = useMemo(() => record.value?.steps ?? [], [shape]);
   // Long histories come in pages. Until the last one is here, the record tells how it stands.
   const isTold = trace.isWhole && moments.length > 0;
-  const latest: State | undefined = useMemo(
+  const replayed: State | undefined = useMemo(
     () => (isTold ? stateAt(moments, undefined, planned) : record.value && stateOfRecord(record.value)),
     [moments, isTold ? planned : record.value],
   );
+  const latest = useMemo(() => replayed && withRecord(replayed, record.value), [replayed, record.value]);
   const asked = Number(url.searchParams.get('version')) || undefined;
   const last = isTold ? (moments.at(-1)?.version ?? 0) : 0;
   const version = asked === undefined ? last : Math.min(asked, last);
@@ -125,7 +128,7 @@ export function Execution({ id }: { id: string }) {
             Back to {isLive ? 'now' : 'the end'}
           </button>
         ) : (
-          <Deeds id={id} state={latest} again={record.reload} />
+          <Deeds id={id} state={latest} record={record.value} again={record.reload} />
         )}
       </div>
       {doubts.map((words) => (
@@ -139,6 +142,7 @@ export function Execution({ id }: { id: string }) {
           <Explained items={explanation} end={tone} />
         </div>
       )}
+      {!isPast && record.value && <UnfinishedCompensations record={record.value} again={record.reload} />}
       {!isPast && (
         <Comments id={id} comments={record.value?.comments ?? []} isLive={isLive} again={record.reload} />
       )}
@@ -184,6 +188,15 @@ export function Execution({ id }: { id: string }) {
             ))}
           </ul>
         </section>
+      )}
+      {chosen !== undefined && !step && !isPast && (
+        <p class="notice" role="status">
+          This execution has no step{' '}
+          <b>
+            <Said text={chosen} length={120} />
+          </b>
+          .
+        </p>
       )}
       <div class={step ? 'split' : undefined}>
         {latest.steps.size > 0 && (

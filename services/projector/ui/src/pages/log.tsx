@@ -4,6 +4,7 @@ import { address } from '../api/client';
 import { eventOf, follow } from '../api/feed';
 import { reached, useFeed } from '../api/shared';
 import type { FeedEvent } from '../api/types';
+import { budgetName } from '../model/budget';
 import { type Moment, momentOfFeed } from '../model/history';
 import { eventTone, happening } from '../model/words';
 import { Empty, useThrottled, Waiting } from '../parts/load';
@@ -36,6 +37,7 @@ const KINDS: Record<string, Kind> = {
   steps: { name: 'Steps', types: ['execution.step.*'] },
   ends: { name: 'Ends', types: ['execution.completed', 'execution.failed', 'plan.rejected'] },
   rules: { name: 'Skills and policies', types: ['skill.*', 'policy.*'] },
+  budgets: { name: 'Budgets', types: ['budget.*'] },
   incidents: { name: 'Incidents', types: ['incident.*'] },
 };
 
@@ -239,7 +241,8 @@ const Entry = memo(({ event, title }: { event: FeedEvent; title: string | undefi
 });
 
 /** The subject of an event that belongs to no execution. */
-function subject({ data }: Moment): string {
+function subject({ event, data }: Moment): string {
+  if (event === 'budget.updated') return budgetName(data);
   const name = data.key ?? data.skillKey ?? data.about;
   return [name, data.version].filter((part) => typeof part === 'string').join(' ');
 }

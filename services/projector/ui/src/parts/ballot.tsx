@@ -1,41 +1,7 @@
+import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { get } from '../api/client';
-import type { Json } from '../api/json';
 import type { ApprovalSummary } from '../api/types';
 import { type Choice, type Outcome, vote } from '../model/votes';
-import { Value } from './value';
-
-/** What the action will be given. Long texts come in part, and whole if asked for. */
-export function Inputs({ item }: { item: ApprovalSummary }) {
-  const [whole, setWhole] = useState<Json>();
-  const [trouble, setTrouble] = useState(false);
-  if (item.inputs === undefined) return <p class="quiet">Your grants do not show you the inputs.</p>;
-  const load = async () => {
-    setTrouble(false);
-    try {
-      const path = `/v1/executions/${item.executionId}`;
-      const answer = await get<{ values?: { stepId: string; inputs?: Json }[] }>(path, {
-        includePayloads: true,
-      });
-      setWhole(answer.values?.find((value) => value.stepId === item.stepId)?.inputs);
-    } catch {
-      setTrouble(true);
-    }
-  };
-  return (
-    <>
-      <Value value={whole ?? item.inputs} />
-      {item.inputsAreCut && whole === undefined && (
-        <p class="cut">
-          Long texts are shown in part.{' '}
-          <button type="button" class="more" onClick={load}>
-            {trouble ? 'Try again' : 'Show everything'}
-          </button>
-        </p>
-      )}
-    </>
-  );
-}
 
 /** A note outlives a sign-in or a reload of the page. */
 function useNote(id: string): [string, (text: string) => void] {
@@ -55,10 +21,13 @@ interface BallotProps {
   item: ApprovalSummary;
   setFate: (id: string, fate: Outcome) => void;
   again: () => void;
+  canApprove: boolean;
+  /** Additional actions, displayed until the viewer chooses a vote. */
+  children?: ComponentChildren;
 }
 
 /** Two steps to a vote, so that no slip of the hand is one. */
-export function Ballot({ item, setFate, again }: BallotProps) {
+export function Ballot({ item, canApprove, setFate, again, children }: BallotProps) {
   const id = item.approval.blockId;
   const [note, setNote] = useNote(id);
   const [choice, setChoice] = useState<Choice>();
@@ -69,12 +38,15 @@ export function Ballot({ item, setFate, again }: BallotProps) {
   if (!choice) {
     return (
       <div class="ballot">
-        <button type="button" class="approve" data-key="a" onClick={() => setChoice('approve')}>
-          Approve
-        </button>
+        {canApprove && (
+          <button type="button" class="approve" data-key="a" onClick={() => setChoice('approve')}>
+            Approve
+          </button>
+        )}
         <button type="button" class="reject" data-key="r" onClick={() => setChoice('reject')}>
           Reject
         </button>
+        {children}
       </div>
     );
   }

@@ -34,7 +34,7 @@ const WORDS: Record<Deed, { title: string; doing: string; done: string; what: st
     title: 'Retry',
     doing: 'Retrying',
     done: 'retried',
-    what: 'Each goes on from what failed. What was completed is not done again.',
+    what: 'Each resumes at the failed step, and completed steps are not repeated. If a plan cannot resume, its unfinished compensations are retried.',
   },
 };
 

@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks';
-import { may, request, wordsOf } from '../api/client';
+import { me, request, wordsOf } from '../api/client';
 import { printJson } from '../api/json';
 import type { Comment } from '../api/types';
+import { canComment } from '../model/approval';
 import { Said } from './said';
 import { When } from './time';
 
@@ -12,25 +13,31 @@ interface Props {
   again: () => void;
 }
 
-/** What people said about an execution, for whoever decides on it, and a line to say more. */
+/** The comments on an execution. New comments are accepted until it ends, including during a rollback. */
 export function Comments({ id, comments, isLive, again }: Props) {
-  const isAsked = isLive && may('execution.signal');
-  if (comments.length === 0 && !isAsked) return null;
+  const hasForm = isLive && canComment(me.value);
+  if (comments.length === 0 && !hasForm) return null;
   return (
     <section class="comments" aria-label="Comments">
-      <ul>
-        {comments.map(({ by, at, text }) => (
-          <li key={`${at} ${by}`}>
-            <b>{by}</b> <When at={Date.parse(at)} /> <Said text={text} />
-          </li>
-        ))}
-      </ul>
-      {isAsked && <More id={id} again={again} />}
+      <CommentList comments={comments} />
+      {hasForm && <CommentForm id={id} again={again} />}
     </section>
   );
 }
 
-function More({ id, again }: Pick<Props, 'id' | 'again'>) {
+export function CommentList({ comments }: { comments: Comment[] }) {
+  return (
+    <ul>
+      {comments.map(({ by, at, text }) => (
+        <li key={`${at} ${by}`}>
+          <b>{by}</b> <When at={at} /> <Said text={text} />
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+export function CommentForm({ id, again }: Pick<Props, 'id' | 'again'>) {
   const [text, setText] = useState('');
   const [trouble, setTrouble] = useState<string>();
   const [isBusy, setBusy] = useState(false);
@@ -52,7 +59,7 @@ function More({ id, again }: Pick<Props, 'id' | 'again'>) {
     <form onSubmit={send}>
       <input
         aria-label="Comment"
-        placeholder="Say more to whoever decides"
+        placeholder="Add a comment or question"
         value={text}
         maxLength={2000}
         onInput={(event) => setText(event.currentTarget.value)}

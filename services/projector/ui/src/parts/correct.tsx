@@ -1,33 +1,37 @@
 import { useState } from 'preact/hooks';
 import { Problem, request, wordsOf } from '../api/client';
 import { type Json, parseJson, printJson } from '../api/json';
-import type { Finding } from '../api/types';
-import type { Block } from '../model/history';
+import type { ApprovalSummary, Finding } from '../api/types';
 import { Dialog, FormEnd } from './dialog';
+import { fullInputs } from './inputs';
 import { Message } from './said';
 
 interface Props {
-  id: string;
-  step: string;
-  block: Block;
-  inputs: Json;
+  item: ApprovalSummary;
   again: () => void;
 }
 
-/** Other inputs for a step that waits for votes. They are judged and voted on anew. */
-export function Correct(props: Props) {
-  const [isOpen, setOpen] = useState(false);
+/** Replaces the inputs of a step that waits for approval. Policy then evaluates the step again. */
+export function Correct({ item, again }: Props) {
+  const [inputs, setInputs] = useState<Json>();
+  const [error, setError] = useState('');
+  const open = () => {
+    setError('');
+    fullInputs(item).then(setInputs, (failure) => setError(wordsOf(failure)));
+  };
   return (
-    <p>
-      <button type="button" onClick={() => setOpen(true)}>
-        Correct its inputs…
+    <>
+      <button type="button" onClick={open}>
+        Correct inputs…
       </button>
-      {isOpen && <Ask {...props} close={() => setOpen(false)} />}
-    </p>
+      {error && <p role="alert">{error}</p>}
+      {inputs !== undefined && <Editor {...{ item, inputs, again }} close={() => setInputs(undefined)} />}
+    </>
   );
 }
 
-function Ask({ id, step, block, inputs, again, close }: Props & { close: () => void }) {
+function Editor({ item, inputs, again, close }: Props & { inputs: Json; close: () => void }) {
+  const { executionId: id, stepId: step, approval } = item;
   const [text, setText] = useState(() => printJson(inputs));
   const [reason, setReason] = useState('');
   const [trouble, setTrouble] = useState<{ words: string; findings: Finding[] }>();
@@ -39,12 +43,12 @@ function Ask({ id, step, block, inputs, again, close }: Props & { close: () => v
     try {
       value = parseJson(text);
     } catch {
-      setTrouble({ words: 'The inputs are not JSON.', findings: [] });
+      setTrouble({ words: 'The inputs are not valid JSON.', findings: [] });
       return;
     }
     setBusy(true);
     setTrouble(undefined);
-    const body = { inputs: value, reason: reason.trim(), blockId: block.id };
+    const body = { inputs: value, reason: reason.trim(), blockId: approval.blockId };
     try {
       await request(
         'POST',
@@ -59,10 +63,14 @@ function Ask({ id, step, block, inputs, again, close }: Props & { close: () => v
     }
   };
   return (
-    <Dialog title={`Other inputs for ${step}`} close={close}>
+    <Dialog title={`Correct the inputs of ${step}`} close={close}>
       <form onSubmit={send}>
+        <p>
+          Policy evaluates the corrected inputs again, and existing votes are discarded. You cannot approve
+          inputs that you changed: another approver must review them.
+        </p>
         <label class="field">
-          All its inputs, as JSON
+          Inputs (JSON)
           <textarea
             rows={8}
             spellcheck={false}
@@ -71,7 +79,7 @@ function Ask({ id, step, block, inputs, again, close }: Props & { close: () => v
           />
         </label>
         <label class="field">
-          Why, for whoever asked for it
+          Reason for the correction
           <input
             value={reason}
             maxLength={1000}
@@ -90,7 +98,7 @@ function Ask({ id, step, block, inputs, again, close }: Props & { close: () => v
           </div>
         )}
         <FormEnd close={close} isOff={isBusy || !reason.trim()}>
-          Have them judged
+          Submit changes
         </FormEnd>
       </form>
     </Dialog>

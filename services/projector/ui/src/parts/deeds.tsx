@@ -1,7 +1,9 @@
 import { useState } from 'preact/hooks';
 import { may, Problem, post, wordsOf } from '../api/client';
+import type { ExecutionRecord } from '../api/types';
 import type { State } from '../model/history';
 import { type Deed, fits, perform } from '../model/many';
+import { retryResumesPlan } from '../model/record';
 import { Dialog, FormEnd } from './dialog';
 
 interface Props {
@@ -24,11 +26,15 @@ const GRANTS: Record<Deed, string> = {
 };
 
 /** What the reader may do with an execution in the state that it is in. */
-export function Deeds({ id, state, again }: Props) {
+export function Deeds({ id, state, record, again }: Props & { record: ExecutionRecord | undefined }) {
   const [deed, setDeed] = useState<Deed>();
   const [trouble, setTrouble] = useState('');
   const standing = { status: state.status, errorCode: state.failure?.code ?? null };
-  const offered = (Object.keys(WORDS) as Deed[]).filter((one) => may(GRANTS[one]) && fits(one, standing));
+  // `UnfinishedCompensations` offers the retries that continue a rollback.
+  const canResume = !record || retryResumesPlan(record);
+  const offered = (Object.keys(WORDS) as Deed[]).filter(
+    (one) => may(GRANTS[one]) && fits(one, standing) && (one !== 'retry' || canResume),
+  );
   const isStartable = state.status === 'verified' && state.start === 'manual' && !state.runId;
   const start = async () => {
     setTrouble('');

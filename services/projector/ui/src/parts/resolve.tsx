@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { me, Problem, request, wordsOf } from '../api/client';
 import { type Json, type Members, parseJson, printJson } from '../api/json';
 import type { ExecutionRecord, Finding, Resolution, StepSummary } from '../api/types';
+import { resolutionChoices } from '../model/record';
 import { Dialog, FormEnd } from './dialog';
 import { Message } from './said';
 
@@ -10,12 +11,6 @@ interface Props {
   step: StepSummary;
   again: () => void;
 }
-
-const CHOICES: Record<Resolution, [string, string]> = {
-  done: ['It was done', 'The execution goes on with this output. No worker is called for the step.'],
-  not_done: ['It was not done', 'The step runs again.'],
-  retry: ['Do it again anyway', 'It may happen twice. People are asked anew where they had to approve it.'],
-};
 
 /** Whether the reader may be the one who says it. Who asked for a step has no say where people approve it. */
 export function maySay({ actor, mode }: ExecutionRecord, step: StepSummary): boolean {
@@ -38,7 +33,9 @@ export function Resolve(props: Props) {
 }
 
 function Ask({ record, step, again, close }: Props & { close: () => void }) {
-  const [resolution, setResolution] = useState<Resolution>();
+  const choices = resolutionChoices(record, step);
+  const [selected, setResolution] = useState<Resolution>();
+  const resolution = selected && choices[selected] ? selected : undefined;
   const [output, setOutput] = useState('{}');
   const [reason, setReason] = useState('');
   const [trouble, setTrouble] = useState<{ words: string; findings: Finding[] }>();
@@ -74,17 +71,17 @@ function Ask({ record, step, again, close }: Props & { close: () => void }) {
       <form onSubmit={send}>
         <fieldset class="choices">
           <legend>Look where its effect would show, then say</legend>
-          {(Object.keys(CHOICES) as Resolution[]).map((one) => (
+          {Object.entries(choices).map(([one, [label, consequence]]) => (
             <label key={one}>
               <input
                 type="radio"
                 name="resolution"
                 checked={resolution === one}
-                onChange={() => setResolution(one)}
+                onChange={() => setResolution(one as Resolution)}
               />
               <span>
-                <b>{CHOICES[one][0]}</b>
-                <small>{CHOICES[one][1]}</small>
+                <b>{label}</b>
+                <small>{consequence}</small>
               </span>
             </label>
           ))}

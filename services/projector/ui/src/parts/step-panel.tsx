@@ -1,19 +1,16 @@
-import { useState } from 'preact/hooks';
 import { get, may } from '../api/client';
-import { type Json, withoutLiterals } from '../api/json';
-import type { ApprovalSummary, ExecutionRecord, Page, PolicyExplanation } from '../api/types';
-import type { Block, Ballot as Cast, StepState } from '../model/history';
+import type { ExecutionRecord, PolicyExplanation } from '../api/types';
+import { stepLink } from '../model/approval';
+import type { Ballot as Cast, StepState } from '../model/history';
 import { duration } from '../model/time';
-import type { Outcome } from '../model/votes';
 import { actionName, RESOLUTIONS, stepStanding, voters } from '../model/words';
-import { Ballot } from './ballot';
 import { Cedar } from './cedar';
-import { Correct } from './correct';
 import { Deputies, useShift } from './deputies';
 import { useLoad } from './load';
 import { maySay, Resolve } from './resolve';
 import { Reasons, Said } from './said';
 import { Risk, Signal } from './signal';
+import { NotWaiting, StepApproval } from './step-approval';
 import { Age, When } from './time';
 import { Standing } from './track-map';
 import { Value } from './value';
@@ -36,6 +33,9 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
   const shift = useShift(summary?.approval?.deputies ?? []);
   const standing = stepStanding(step);
   const tries = step.spans.filter((span) => span.kind === 'run');
+  // `StepApproval` displays the current inputs, their corrections and the policy's reason.
+  const pending = isPast ? undefined : step.block;
+  const hasWaited = step.spans.some((span) => span.kind === 'person');
   return (
     <section class="panel" aria-label={`Step ${step.id}`}>
       <header>
@@ -48,7 +48,7 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
       </header>
       {step.block && (
         <div class="panel-vote">
-          <Reasons text={step.block.reason} />
+          {!pending && <Reasons text={step.block.reason} />}
           <p>
             Waits for {voters(step.block.eligible, step.block.quorum)}
             {step.block.expiresAt !== undefined && (
@@ -59,28 +59,32 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
             )}
             .{summary?.approval && <Deputies of={summary.approval} />}
           </p>
-          {!isPast && (
-            <VoteHere
+          {pending && (
+            <StepApproval
+              key={pending.id}
               id={id}
-              step={step.id}
-              block={step.block}
-              shift={shift}
-              inputs={
-                step.areInputsKnown || step.inputs === undefined ? step.inputs : withoutLiterals(step.inputs)
-              }
+              stepId={step.id}
+              blockId={pending.id}
+              revision={`${record?.version} ${shift}`}
               again={again}
             />
           )}
         </div>
+      )}
+      {!isPast && !pending && hasWaited && <NotWaiting stepId={step.id} />}
+      {summary?.awaitedSignal && (
+        <p class="notice">
+          Waiting for the signal <code>{summary.awaitedSignal}</code>.
+        </p>
       )}
       {step.error && (
         <p class="note note-failed">
           <b>{step.error.code}</b> {step.error.message && <Said text={step.error.message} />}
         </p>
       )}
-      {step.corrected && (
+      {step.corrected && !pending && (
         <p class="note">
-          <b>{step.corrected.by}</b> gave it other inputs at <When at={step.corrected.at} />
+          <b>{step.corrected.by}</b> corrected the inputs at <When at={step.corrected.at} />
           {step.corrected.reason && (
             <>
               : <Said text={step.corrected.reason} />
@@ -121,14 +125,20 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
       {undoing && (
         <p>
           {step.status === 'compensated' ? 'Undone by' : 'If the run fails, it is undone by'}{' '}
-          <code title={undoing.uses}>{actionName(undoing.uses, undoing.action)}</code>
+          <a href={stepLink(id, undoing.id)}>
+            <code title={undoing.uses}>{actionName(undoing.uses, undoing.action)}</code>
+          </a>
         </p>
       )}
-      <h3>Inputs</h3>
-      {step.inputs === undefined ? (
-        <Hidden />
-      ) : (
-        <Value value={step.inputs} form={step.areInputsKnown ? 'known' : 'planned'} />
+      {!pending && (
+        <>
+          <h3>Inputs</h3>
+          {step.inputs === undefined ? (
+            <Hidden />
+          ) : (
+            <Value value={step.inputs} form={step.areInputsKnown ? 'known' : 'planned'} />
+          )}
+        </>
       )}
       {(step.status === 'completed' || step.status === 'compensated') && (
         <>
@@ -216,37 +226,6 @@ function Vote({ ballot }: { ballot: Cast }) {
         )}
       </div>
     </li>
-  );
-}
-
-/** The buttons to vote, if the reader may vote on exactly what is shown. */
-function VoteHere({
-  id,
-  step,
-  block,
-  shift,
-  inputs,
-  again,
-}: {
-  id: string;
-  step: string;
-  block: Block;
-  shift: string;
-  inputs: Json | undefined;
-  again: () => void;
-}) {
-  const [fate, setFate] = useState<Outcome>();
-  const { value } = useLoad(`${block.id} ${shift}`, (signal) =>
-    get<Page<ApprovalSummary>>('/v1/approvals', { executionId: id }, signal),
-  );
-  const item = value?.items.find((one) => one.stepId === step && one.approval.blockId === block.id);
-  if (!item?.mayVote || !may('execution.approve')) return null;
-  if (fate) return <p role="status">{fate.kind === 'counted' ? 'Your vote counts.' : fate.words}</p>;
-  return (
-    <>
-      <Ballot item={item} setFate={(_, outcome) => setFate(outcome)} again={again} />
-      {inputs !== undefined && <Correct {...{ id, step, block, inputs, again }} />}
-    </>
   );
 }
 

@@ -1,0 +1,32 @@
+/** Display text for `budget.updated` events. They carry no `amountText`, so only step counts are shown. */
+import type { Members } from '../api/json';
+
+interface Reservation {
+  executionId: string;
+  stepId: string;
+}
+
+interface BudgetUpdate {
+  name?: string;
+  window?: string;
+  change?: { reserved?: Reservation; released?: Reservation; imported?: string };
+  reserved?: { count?: number };
+}
+
+export function budgetChange(data: Members): string {
+  const { change, reserved } = data as BudgetUpdate;
+  const what = change?.reserved
+    ? `Budget reserved for ${change.reserved.stepId}`
+    : change?.released
+      ? `Budget released by ${change.released.stepId}`
+      : change?.imported
+        ? 'Budget total imported'
+        : 'Budget updated';
+  const count = reserved?.count;
+  return count === undefined ? what : `${what}; ${count} ${count === 1 ? 'step' : 'steps'} reserved in total`;
+}
+
+export function budgetName(data: Members): string {
+  const { name = 'Budget', window } = data as BudgetUpdate;
+  return window ? `${name} (${window})` : name;
+}

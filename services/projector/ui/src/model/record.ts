@@ -1,0 +1,62 @@
+/** Facts that the execution record reports and the console does not derive from events. */
+import type { ExecutionRecord, Resolution, StepSummary } from '../api/types';
+import type { State } from './history';
+
+/** Adds the current risk tier and the awaited signals to the latest state. */
+export function withRecord(state: State, record: ExecutionRecord | undefined): State {
+  if (!record) return state;
+  const steps = new Map(state.steps);
+  for (const { id, awaitedSignal } of record.steps ?? []) {
+    const step = steps.get(id);
+    if (step && awaitedSignal) steps.set(id, { ...step, awaitedSignal });
+  }
+  return { ...state, steps, tier: record.riskTier ?? state.tier };
+}
+
+const RESUMABLE = ['STEP_FAILED', 'SKILL_UNAVAILABLE', 'DEADLINE_EXCEEDED', 'APPROVAL_EXPIRED'];
+
+/** Whether a retry without `from` resumes the plan. Otherwise it is rejected or retries the compensations. */
+export function retryResumesPlan(record: ExecutionRecord): boolean {
+  if (record.mayRetry === false) return false;
+  if (!record.unfinishedCompensations?.length) return true;
+  const hasCompensated = record.steps?.some(
+    (step) => step.status === 'compensated' || (step.undoes && step.attempts > 0),
+  );
+  return RESUMABLE.includes(record.failure?.code ?? '') && !hasCompensated;
+}
+
+type Choices = Partial<Record<Resolution, [label: string, consequence: string]>>;
+
+/** The resolutions that the server accepts for a step. It rejects `retry` during a rollback. */
+export function resolutionChoices(record: Pick<ExecutionRecord, 'status'>, step: StepSummary): Choices {
+  const isRollback = record.status === 'stopping';
+  const retry: Choices = isRollback
+    ? {}
+    : {
+        retry: [
+          'Do it again anyway',
+          'The effect may happen twice. Any required approval is requested again.',
+        ],
+      };
+  if (step.undoes) {
+    return {
+      done: [
+        'It was done',
+        `The effect of ${step.undoes} was reversed. The compensation does not run again.`,
+      ],
+      not_done: ['It was not done', `The effect of ${step.undoes} was not reversed. The rollback continues.`],
+      ...retry,
+    };
+  }
+  if (isRollback) {
+    return {
+      done: ['It was done', 'The step is recorded as completed. The rollback runs its compensation, if any.'],
+      not_done: ['It was not done', 'The step had no effect and needs no compensation.'],
+    };
+  }
+  return {
+    done: ['It was done', 'The execution continues with this output. No worker is called for the step.'],
+    not_done: ['It was not done', 'The step runs again.'],
+    ...retry,
+  };
+}

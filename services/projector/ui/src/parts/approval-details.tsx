@@ -1,0 +1,98 @@
+import type { ComponentChildren } from 'preact';
+import type { ApprovalSummary } from '../api/types';
+import { stepLink } from '../model/approval';
+import { Changes, EarlierEffects, SimilarRequests } from './approval-warnings';
+import { CommentList } from './comments';
+import { Disconnected } from './disconnected';
+import { Inputs } from './inputs';
+import { Reasons, Said } from './said';
+import { Age, When } from './time';
+
+interface Props {
+  item: ApprovalSummary;
+  /** Displayed below the comments, such as a form that adds one. */
+  children?: ComponentChildren;
+}
+
+/** Everything that an approver needs for a decision. Render it above every control that casts a vote. */
+export function ApprovalDetails({ item, children }: Props) {
+  const { approval, actorId } = item;
+  const excluded = approval.excluded ?? [];
+  return (
+    <div class="approval-details">
+      <div class="request-body">
+        <section>
+          {item.amountText && (
+            <>
+              <h3>Amount</h3>
+              <b class="amount">{item.amountText}</b>
+            </>
+          )}
+          <h3>Current inputs</h3>
+          <Inputs item={item} />
+          <Changes item={item} />
+          <EarlierEffects effects={item.earlierEffects ?? []} />
+          <SimilarRequests steps={item.alike ?? []} />
+        </section>
+        <section class="request-why">
+          <h3>Why approval is required</h3>
+          <Reasons text={approval.reason} />
+          {item.text && (
+            <>
+              <h3>Request</h3>
+              <blockquote>
+                <Said text={item.text} length={400} />
+              </blockquote>
+            </>
+          )}
+          <p class="facts">
+            {actorId && (
+              <span>
+                by <b>{actorId}</b>
+              </span>
+            )}
+            <span>
+              <When at={item.openedAt} />, <Age at={item.openedAt} /> ago
+            </span>
+            {approval.quorum > 1 && (
+              <span>
+                {approval.votes.length} of {approval.quorum} votes
+                {approval.votes.length > 0 && ` (${approval.votes.map((one) => one.by).join(', ')})`}
+              </span>
+            )}
+          </p>
+          {excluded.length > 0 && (
+            <p class="facts">
+              <span>
+                <b>{excluded.join(', ')}</b> wrote or changed the inputs and cannot approve them.
+              </span>
+            </p>
+          )}
+          <Disconnected at={item.callerDisconnectedAt} />
+          <div class="comments">
+            <RecentComments item={item} />
+            {children}
+          </div>
+        </section>
+      </div>
+    </div>
+  );
+}
+
+function RecentComments({ item }: { item: ApprovalSummary }) {
+  const comments = item.comments ?? [];
+  const count = item.commentCount ?? comments.length;
+  if (count === 0) return null;
+  return (
+    <div class="caution">
+      <h3>{count === 1 ? '1 comment' : `${count} comments`}</h3>
+      {count > comments.length && (
+        <p class="quiet">
+          Showing the last {comments.length}.{' '}
+          <a href={stepLink(item.executionId, item.stepId)}>See the execution page for earlier comments</a>
+        </p>
+      )}
+      <CommentList comments={comments} />
+    </div>
+  );
+}

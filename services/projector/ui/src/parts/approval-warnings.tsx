@@ -1,0 +1,102 @@
+/** The parts of `ApprovalDetails` that warn about changed inputs and repeated effects. */
+import type { AlikeStep, ApprovalSummary, EarlierEffect, FieldChange } from '../api/types';
+import { changeVerb, effectText, stepLink } from '../model/approval';
+import { Said } from './said';
+import { Age, When } from './time';
+import { Value } from './value';
+
+export function Changes({ item }: { item: ApprovalSummary }) {
+  if (!item.changes?.length) return null;
+  return (
+    <div class="caution input-changes">
+      <h3>Changes since the request</h3>
+      <ol>
+        {item.changes.map(({ kind, stepId, by, at, reason, fields, hasMoreFields }) => (
+          <li key={`${at} ${kind} ${stepId}`}>
+            <p>
+              <b>{by}</b> {changeVerb(kind)} step{' '}
+              <a href={stepLink(item.executionId, stepId)}>
+                <bdi>{stepId}</bdi>
+              </a>{' '}
+              at <When at={at} />
+              {reason && (
+                <>
+                  : <Said text={reason} length={400} />
+                </>
+              )}
+            </p>
+            {fields && fields.length > 0 && <Fields fields={fields} />}
+            {hasMoreFields && <p>More fields changed than are listed. Review all current inputs.</p>}
+          </li>
+        ))}
+      </ol>
+    </div>
+  );
+}
+
+function Fields({ fields }: { fields: FieldChange[] }) {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th scope="col">Field</th>
+          <th scope="col">Before</th>
+          <th scope="col">After</th>
+        </tr>
+      </thead>
+      <tbody>
+        {fields.map(({ path, before, after }) => (
+          <tr key={path}>
+            <th scope="row">
+              <Said text={path || '/'} length={120} />
+            </th>
+            <td>{before === undefined ? <i>not set</i> : <Value value={before} />}</td>
+            <td>{after === undefined ? <i>removed</i> : <Value value={after} />}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+export function EarlierEffects({ effects }: { effects: EarlierEffect[] }) {
+  if (effects.length === 0) return null;
+  return (
+    <div class="caution">
+      <h3>Approving may repeat an earlier effect</h3>
+      <ul>
+        {effects.map((effect) => (
+          <li key={`${effect.at} ${effect.status}`}>
+            {effectText(effect)} at <When at={effect.at} />.
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}
+
+const SIMILAR: Record<AlikeStep['status'], string> = {
+  waiting: 'Approval requested',
+  started: 'Started',
+  completed: 'Completed',
+  may_have_been_done: 'Ended with an unknown outcome',
+};
+
+/** Other steps with the same action and inputs, which may be duplicates. */
+export function SimilarRequests({ steps }: { steps: AlikeStep[] }) {
+  if (steps.length === 0) return null;
+  return (
+    <div class="caution">
+      <h3>Other requests with the same inputs</h3>
+      <ul>
+        {steps.map(({ executionId, stepId, status, since }) => (
+          <li key={`${executionId} ${stepId}`}>
+            <a href={stepLink(executionId, stepId)}>
+              {SIMILAR[status] ?? status} <Age at={since} /> ago
+            </a>
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}

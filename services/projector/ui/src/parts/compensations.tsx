@@ -1,0 +1,83 @@
+import { useState } from 'preact/hooks';
+import { may, Problem, wordsOf } from '../api/client';
+import type { ExecutionRecord } from '../api/types';
+import { stepLink } from '../model/approval';
+import { perform } from '../model/many';
+import { Dialog, FormEnd } from './dialog';
+
+interface Props {
+  record: ExecutionRecord;
+  again: () => void;
+}
+
+/** The compensation steps that a failed execution did not finish, each with a button that retries it. */
+export function UnfinishedCompensations({ record, again }: Props) {
+  const [selected, select] = useState<string>();
+  const steps = record.unfinishedCompensations ?? [];
+  if (steps.length === 0) return null;
+  return (
+    <section class="note compensations" aria-label="Unfinished compensations">
+      <b>Unfinished compensations</b>
+      <ul>
+        {steps.map((stepId) => (
+          <li key={stepId}>
+            <a href={stepLink(record.executionId, stepId)}>
+              <bdi>{stepId}</bdi>
+            </a>
+            {may('execution.retry') && record.mayRetry !== false && (
+              <button type="button" onClick={() => select(stepId)}>
+                Retry compensation
+              </button>
+            )}
+          </li>
+        ))}
+      </ul>
+      {selected && <RetryDialog {...{ record, again }} stepId={selected} close={() => select(undefined)} />}
+    </section>
+  );
+}
+
+function RetryDialog({ record, stepId, again, close }: Props & { stepId: string; close: () => void }) {
+  const [reason, setReason] = useState('');
+  const [error, setError] = useState('');
+  const [needsConfirmation, setNeedsConfirmation] = useState(false);
+  const [isConfirmed, setConfirmed] = useState(false);
+  const [isBusy, setBusy] = useState(false);
+  const submit = async (event: Event) => {
+    event.preventDefault();
+    if (isBusy) return;
+    setBusy(true);
+    try {
+      await perform('retry', record.executionId, reason, isConfirmed ? [stepId] : [], stepId);
+      again();
+      close();
+    } catch (failure) {
+      if (failure instanceof Problem && failure.code === 'MAY_HAVE_BEEN_DONE') setNeedsConfirmation(true);
+      setError(wordsOf(failure));
+      setBusy(false);
+    }
+  };
+  return (
+    <Dialog title={`Retry compensation ${stepId}?`} close={close}>
+      <form onSubmit={submit}>
+        <p>
+          The compensation step runs again. The plan does not resume. If the effect was already reversed
+          manually, resolve the step as done instead.
+        </p>
+        <label class="field">
+          Reason (optional)
+          <input value={reason} maxLength={500} onInput={(event) => setReason(event.currentTarget.value)} />
+        </label>
+        {needsConfirmation && (
+          <label class="check">
+            <input type="checkbox" checked={isConfirmed} onChange={() => setConfirmed(!isConfirmed)} />
+            Run it again, although its effect may happen twice
+          </label>
+        )}
+        <FormEnd close={close} trouble={error} isOff={isBusy || (needsConfirmation && !isConfirmed)}>
+          Retry compensation
+        </FormEnd>
+      </form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,56 @@
+import { useState } from 'preact/hooks';
+import { get } from '../api/client';
+import { reached } from '../api/shared';
+import type { ApprovalSummary, Page } from '../api/types';
+import type { Outcome } from '../model/votes';
+import { ApprovalDetails } from './approval-details';
+import { Decision } from './decision';
+import { Trouble, useLoad, Waiting } from './load';
+
+interface Props {
+  id: string;
+  stepId: string;
+  blockId: string;
+  /** Changes whenever the approval must be loaded again. */
+  revision: string;
+  again: () => void;
+}
+
+const PAGE_MAX = 500;
+
+async function findApproval(executionId: string, blockId: string, signal: AbortSignal) {
+  let cursor: string | null | undefined;
+  do {
+    const query = { executionId, all: true, limit: PAGE_MAX, cursor, atLeast: reached() };
+    const page: Page<ApprovalSummary> = await get('/v1/approvals', query, signal);
+    const item = page.items.find(({ approval }) => approval.blockId === blockId);
+    if (item) return item;
+    cursor = page.nextCursor;
+  } while (cursor);
+  return null;
+}
+
+/** The pending approval of one step on the execution page. Use `blockId` as its key. */
+export function StepApproval({ id, stepId, blockId, revision, again }: Props) {
+  const [outcome, setOutcome] = useState<Outcome>();
+  const { value: item, error, reload } = useLoad(revision, (signal) => findApproval(id, blockId, signal));
+  const result = outcome && (
+    <p role="status">{outcome.kind === 'counted' ? 'Your vote was recorded.' : outcome.words}</p>
+  );
+  if (item === undefined) return error ? <Trouble error={error} retry={reload} /> : <Waiting rows={3} />;
+  if (item === null) return result ?? <NotWaiting stepId={stepId} />;
+  return (
+    <>
+      <ApprovalDetails item={item} />
+      {result ?? <Decision item={item} setFate={(_, next) => setOutcome(next)} again={again} />}
+    </>
+  );
+}
+
+export function NotWaiting({ stepId }: { stepId: string }) {
+  return (
+    <p class="notice" role="status">
+      Step <bdi>{stepId}</bdi> is no longer waiting for approval.
+    </p>
+  );
+}

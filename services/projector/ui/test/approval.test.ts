@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest';
+import type { ApprovalSummary } from '../src/api/types';
+import { canComment, effectText, permissions, stepLink } from '../src/model/approval';
+import { totals } from '../src/model/totals';
+
+const maria = { id: 'maria', grants: ['execution.approve'] };
+const item = (mayVote: boolean, approval: object = {}) =>
+  ({
+    mayVote,
+    actorId: 'agent',
+    approval: { eligible: [{ grant: 'execution.approve' }], ...approval },
+  }) as ApprovalSummary;
+
+test('an eligible approver can approve and reject', () => {
+  expect(permissions(item(true), maria)).toEqual({ canApprove: true, canReject: true, isExcluded: false });
+  expect(permissions(item(false), maria).canReject).toBe(false);
+});
+
+test('a corrector can reject but cannot approve', () => {
+  const excluded = ['maria'];
+  expect(permissions(item(false, { excluded }), maria)).toEqual({
+    canApprove: false,
+    canReject: true,
+    isExcluded: true,
+  });
+  expect(permissions(item(false, { excluded, eligible: [{ principal: 'lead' }] }), maria).canReject).toBe(
+    false,
+  );
+  expect(permissions(item(false, { excluded }), { id: 'maria', grants: [] }).canReject).toBe(false);
+});
+
+test('each of three grants permits comments', () => {
+  for (const grant of ['execution.comment', 'execution.signal', 'execution.approve']) {
+    expect(canComment({ id: 'a', grants: [grant] })).toBe(true);
+  }
+  expect(canComment({ id: 'a', grants: ['execution.read'] })).toBe(false);
+});
+
+test("totals use the server's decimals", () => {
+  expect(totals(['12500.00 HUF', '0.50 HUF', '2450 JPY', '-0.005 KWD'])).toEqual([
+    '12500.50 HUF',
+    '2450 JPY',
+    '-0.005 KWD',
+  ]);
+  expect(totals(['90071992547409.93 EUR', '0.01 EUR'])).toEqual(['90071992547409.94 EUR']);
+  expect(totals(['1.00 EUR', '1,000.00 EUR'])).toEqual([]);
+});
+
+test('an earlier effect includes its amount', () => {
+  expect(effectText({ status: 'completed', at: '', amountText: '12500.00 HUF' })).toBe(
+    'This step already completed (12500.00 HUF)',
+  );
+});
+
+test('a step link escapes the step ID', () => {
+  expect(stepLink('e', 'a&b')).toBe('/executions/e?step=a%26b');
+});
