@@ -97,7 +97,7 @@ fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
     let whose = if item.may_vote {
         ""
     } else {
-        ", none of them yours"
+        ", and you cannot approve"
     };
     let until = item.approval.expires_at;
     say(
@@ -108,13 +108,65 @@ fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
     lines.join("\n")
 }
 
-/// The money that a step moves, a disconnected caller, and earlier steps with the same action and inputs.
+/// The amount, who changed the inputs, earlier effects, comments, a disconnected caller, and similar requests.
 pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<String> {
-    let amount = item.amount.as_ref().map(money);
+    // An older server sends no text.
+    let amount = item
+        .amount_text
+        .clone()
+        .or_else(|| item.amount.as_ref().map(money));
     let mut lines: Vec<String> = amount
         .map(|amount| screen.told("amount", &amount))
         .into_iter()
         .collect();
+    for change in item.changes.iter().flatten() {
+        let reason = change
+            .reason
+            .as_ref()
+            .map(|it| format!(": {it}"))
+            .unwrap_or_default();
+        let text = format!("{} {} ago{reason}", change.headline(), ago(change.at, now));
+        lines.push(screen.told("changed", &text));
+        lines.extend(change.fields.iter().flatten().map(|field| {
+            let shown = |value: &Option<_>| value.as_ref().map_or("(none)".to_owned(), spaced);
+            screen.told(
+                "",
+                &format!(
+                    "{}: {} -> {}",
+                    field.path,
+                    shown(&field.before),
+                    shown(&field.after)
+                ),
+            )
+        }));
+        lines.extend(
+            change
+                .has_more_fields
+                .map(|_| screen.told("", "and more fields")),
+        );
+    }
+    for id in item.approval.excluded.iter().flatten() {
+        lines.push(screen.told(
+            "excluded",
+            &format!("`{id}` influenced the inputs and cannot approve"),
+        ));
+    }
+    let earlier = item.earlier_effects.iter().flatten();
+    lines.extend(earlier.map(|it| screen.told("earlier", &it.headline())));
+    let comments = item.comments.as_deref().unwrap_or_default();
+    let older = (item.comment_count.unwrap_or(0) as usize).saturating_sub(comments.len());
+    if older > 0 {
+        lines.push(screen.told(
+            "comments",
+            &format!("{older} earlier: `execution get` lists them"),
+        ));
+    }
+    lines.extend(comments.iter().map(|it| {
+        screen.told(
+            "comment",
+            &format!("`{}`, {} ago: {}", it.by, ago(it.at, now), it.text),
+        )
+    }));
     if let Some(at) = item.caller_disconnected_at {
         let ago = ago(at, now);
         let text = format!("disconnected {ago} ago and may never see the result");

@@ -153,7 +153,7 @@ impl Context {
     }
 
     pub fn read(path: &Path) -> Result<Self, Failure> {
-        let text = fs::read_to_string(path).map_err(|source| {
+        let document = contracts::canonical::reading::file::read(path).map_err(|source| {
             Failure::unreachable(
                 format!("cannot read the context `{}`", path.display()),
                 format!(
@@ -162,7 +162,7 @@ impl Context {
                 ),
             )
         })?;
-        serde_json::from_str(&text).map_err(|error| {
+        serde_json::from_str(&document.json).map_err(|error| {
             Failure::Usage(format!(
                 "`{}` is not a context ({error}): `controlplane up` writes it anew when it starts",
                 path.display()

@@ -21,7 +21,6 @@ use domain::evidence::{
 use edge::config::Checkpoints;
 
 use crate::{
-    ask::input::InputText,
     context::write_private,
     failure::Failure,
     screen::{count, plain, put},
@@ -80,7 +79,7 @@ impl Keys {
 
     /// Opens a checkpoint that was signed with one of the keys.
     pub fn open(&self, global: &Global, file: &Path) -> Result<Checkpoint, Failure> {
-        let note = InputText::file(file)?.into_lines();
+        let note = crate::ask::input::lines(file)?;
         // A file with evidence contains a checkpoint.
         let evidence = serde_json::from_str::<GetOutput>(&note);
         let note = evidence.map_or(note, |evidence| evidence.checkpoint);

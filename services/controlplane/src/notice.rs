@@ -1,8 +1,7 @@
 //! `notice set|list|test`: who is told what waits, and what went wrong.
 
-use std::{fs, path::Path, path::PathBuf};
+use std::{path::Path, path::PathBuf};
 
-use anyhow::Context as _;
 use contracts::{
     ids::DestinationName,
     notice::{Destination, DestinationState, NoticeRule},
@@ -96,10 +95,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 
 /// Reads the rules. The service says everything that is wrong with them.
 fn read(file: &Path) -> Result<Value, Failure> {
-    let shown = file.display();
-    let bytes = fs::read(file).with_context(|| format!("cannot read `{shown}`"))?;
-    let rules = serde_json::from_slice(&bytes);
-    rules.map_err(|error| Failure::Usage(format!("`{shown}` is no JSON: {error}")))
+    crate::ask::input::InputText::file(file)?.value()
 }
 
 fn told(screen: Screen, rules: &[NoticeRule]) -> String {

@@ -41,7 +41,7 @@ pub enum Command {
     },
     /// Judge what is on record by another bundle, and say what comes out otherwise
     Simulate(simulate::Args),
-    /// Say everything that is wrong with a bundle; needs no control plane
+    /// Validate a bundle, and compare its names with the installed skills if a control plane is reachable
     Check {
         /// A directory of `*.cedar` and `bundle.json`, or a whole bundle as one JSON file
         bundle: PathBuf,
@@ -101,7 +101,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             Ok(())
         }
         Command::Simulate(args) => simulate::run(args, global).await,
-        Command::Check { bundle } => check(global, &files::read(&bundle)?),
+        Command::Check { bundle } => check(global, &files::read(&bundle)?).await,
         Command::Explain {
             execution,
             step,
@@ -211,7 +211,7 @@ fn finding(screen: Screen, found: &BundleFinding) -> String {
     format!("{path}  {code}  {}", plain(&found.message))
 }
 
-fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
+async fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
     let screen = global.screen();
     let mut findings = ::policy::bounds::findings(bundle);
     if findings.is_empty() {
@@ -219,7 +219,10 @@ fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
         findings = loaded.err().unwrap_or_default();
     }
     let hash = bundle.hash().ok();
-    let warnings = warnings(bundle, global);
+    let mut warnings = warnings(bundle, global);
+    if findings.is_empty() {
+        warnings.extend(references::if_reachable(global, bundle).await);
+    }
     let limits = ::policy::limits::told::of_bundle(bundle);
     let report =
         json!({ "hash": hash, "findings": findings, "warnings": warnings, "limits": limits });

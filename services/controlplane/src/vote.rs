@@ -115,6 +115,7 @@ pub async fn approve(approve: Approve, global: &Global) -> Result<(), Failure> {
 async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure> {
     let (api, screen) = (&session.api, session.screen);
     let mut waiting = listed(api, approve.execution, None, false).await?;
+    waiting.retain(|item| item.may_vote);
     waiting.sort_by(|a, b| a.step_id.cmp(&b.step_id));
     let steps: Vec<StepId> = waiting.iter().map(|item| item.step_id.clone()).collect();
     if steps.is_empty() {
@@ -360,13 +361,6 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
     if let Some(facts) = seen.as_ref().and_then(|seen| seen.facts.as_ref()) {
         say("publisher", facts.publisher.clone());
         say("effect", effect(facts.effect).to_owned());
-    }
-    if let Some(corrected) = &step.corrected {
-        let text = format!(
-            "`{}` replaced the inputs: {}",
-            corrected.by, corrected.reason
-        );
-        say("corrected", text);
     }
     say("reason", approval.reason.clone());
     if let Some(tier) = step.tier {

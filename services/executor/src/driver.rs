@@ -7,10 +7,12 @@
 //! * [`deciding`], [`storing`]: the next events of the execution
 //! * [`sending`]: the effect of a stored start
 //! * [`faults`]: the treatment of wake-ups when something fails
+//! * [`rollback`]: the incident about a compensation that failed
 //! * [`waiting`]: the timers that are armed before the execution rests
 
 mod deciding;
 mod faults;
+mod rollback;
 mod sending;
 mod storing;
 mod waiting;
@@ -179,6 +181,7 @@ impl Driver<'_> {
             if self.calls.is_idle() && nap.is_none() && wakes.is_empty() {
                 if let Some(known) = self.execution.state.known() {
                     crate::lifting::resume_next(host, known).await?;
+                    rollback::report_failure(host, &self.aggregate, known).await?;
                 }
                 failpoint::reach("before-acknowledge");
                 return Ok(Rest::Reached);

@@ -62,7 +62,7 @@ pub(crate) async fn resolve(
         .history
         .state()
         .known()
-        .is_some_and(|known| known.is_ended() && known.run_id() == Some(said.run_id));
+        .is_some_and(|known| known.run_id() == Some(said.run_id));
     let next = RunId {
         number: said.run_id.number + 1,
         ..said.run_id

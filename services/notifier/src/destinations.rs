@@ -7,11 +7,12 @@ pub mod mail;
 
 use std::{
     collections::BTreeMap,
-    fs, io,
+    io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
+use contracts::canonical::reading::file;
 use contracts::{ids::DestinationName, notice::DestinationKind};
 use edge::watched::Watched;
 use outbound::{
@@ -185,11 +186,11 @@ impl Endpoint {
 
 fn read(path: &Path) -> Result<All, InvalidFile> {
     let shown = || path.display().to_string();
-    let text = fs::read_to_string(path).map_err(|source| InvalidFile::Unreadable {
+    let file = file::read(path).map_err(|source| InvalidFile::Unreadable {
         path: shown(),
         source,
     })?;
-    let mut json = serde_json::Deserializer::from_str(&text);
+    let mut json = serde_json::Deserializer::from_str(&file.json);
     let document: Document =
         serde_path_to_error::deserialize(&mut json).map_err(|error| InvalidFile::Malformed {
             path: shown(),

@@ -1,25 +1,27 @@
-//! What a message says: what happened, why, until when, who asked, and where it is decided.
+//! The content of a notice: what happened, why, who requested it, and where it is decided.
 //!
-//! The text of the intent and the inputs of steps are not told. They hold personal data, and stay where
-//! grants decide who reads them: behind the link.
+//! A notice omits the text of the intent, input values and comments. They may contain personal data, so they stay
+//! behind the link, where grants decide who reads them.
 
 use contracts::{
     event::{Event, EventName},
     events::executor::{ExecutionFailed, StepBlocked},
     events::host::IncidentRaised,
-    facts::{Amount, StepFacts},
+    facts::Amount,
     ids::{
         ActionName, BlockId, EventId, ExecutionId, PrincipalId, SkillKey, StepId, WorkspaceId,
         uuid_v5,
     },
     notice::Happening,
+    operations::approval::{EarlierEffect, InputChange},
+    plan::RiskTier,
     record::Recorded,
     time::Timestamp,
     wording::{count, money, plain},
 };
 use domain::{
     execution::{Execution, Known},
-    record::open_approvals,
+    record::{open_approvals, review::Review},
 };
 use reqwest::Url;
 use serde::Serialize;
@@ -85,6 +87,18 @@ pub struct Notice {
     pub action: Option<ActionName>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub amount: Option<Amount>,
+    /// The amount for display.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub amount_text: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub risk_tier: Option<RiskTier>,
+    /// Who influenced the inputs, and the paths of the values that they changed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<InputChange>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub earlier_effects: Vec<EarlierEffect>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub comment_count: Option<u32>,
     /// The code of a failure or an incident.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
@@ -108,6 +122,11 @@ impl Notice {
             skill: None,
             action: None,
             amount: None,
+            amount_text: None,
+            risk_tier: None,
+            changes: Vec::new(),
+            earlier_effects: Vec::new(),
+            comment_count: None,
             code: None,
         }
     }
@@ -136,6 +155,19 @@ impl Notice {
     /// The facts below the title, each with its name.
     pub fn lines(&self) -> Vec<(&'static str, String)> {
         let mut lines = vec![("Why", self.why.clone())];
+        lines.extend(
+            self.risk_tier
+                .map(|tier| ("Risk", tier.as_str().to_owned())),
+        );
+        let changes = self.changes.iter().map(InputChange::headline);
+        let changes = changes.reduce(|all, next| format!("{all}; {next}"));
+        lines.extend(changes.map(|it| ("Changed", shortened(&it))));
+        let last_effect = self.earlier_effects.last();
+        lines.extend(last_effect.map(|it| ("Earlier", it.headline())));
+        lines.extend(
+            self.comment_count
+                .map(|it| ("Comments", format!("{it}: read them before you vote"))),
+        );
         if let Some(until) = self.expires_at {
             lines.push(("Until", minutes(until)));
         }
@@ -166,19 +198,15 @@ pub fn compose(
         events.fold(Execution::NeverReceived, Execution::evolve)
     };
     let told = match &event.event {
-        Event::StepBlocked(blocked) => waits(
-            happening,
-            workspace,
-            blocked,
-            state().known()?,
-            history,
-            now,
-        )?,
+        Event::StepBlocked(blocked) => waits(happening, workspace, blocked, state().known()?, now)?,
         Event::ExecutionFailed(failed) => failure(workspace, failed, state().known()),
         Event::IncidentRaised(raised) => incident(workspace, raised),
         _ => return None,
     };
     let page = match (&told.execution_id, event.event.name()) {
+        (Some(id), EventName::StepBlocked) if let Some(step) = &told.step_id => {
+            format!("/executions/{id}?step={step}")
+        }
         (Some(id), name) if name != EventName::IncidentRaised => format!("/executions/{id}"),
         (_, _) => "/incidents".to_owned(),
     };
@@ -194,7 +222,6 @@ fn waits(
     workspace: &WorkspaceId,
     blocked: &StepBlocked,
     known: &Known,
-    history: &[Recorded],
     now: Timestamp,
 ) -> Option<Notice> {
     let open = open_approvals(known);
@@ -202,16 +229,14 @@ fn waits(
     if block.opened.block_id != blocked.block_id || now >= blocked.expires_at {
         return None;
     }
-    let facts = facts(history, &blocked.step_id);
-    let what = facts.map_or_else(
-        || format!("step `{}`", blocked.step_id),
-        |facts| {
-            let action = format!("`{}/{}`", plain(facts.uses.key.as_str()), facts.action);
-            match &facts.amount {
-                Some(amount) => format!("{action} of {}", money(amount)),
-                None => action,
-            }
-        },
+    let review = Review::of(known, block)?;
+    let (skill, action) = (&review.step.uses.key, &review.step.action);
+    let amount_text = review.amount.map(money);
+    let of_amount = amount_text.as_ref().map(|it| format!(" of {it}"));
+    let what = format!(
+        "`{}/{action}`{}",
+        plain(skill.as_str()),
+        of_amount.unwrap_or_default()
     );
     let quorum = u64::from(blocked.approval.quorum);
     let missing = quorum.saturating_sub(block.votes.len() as u64);
@@ -238,9 +263,14 @@ fn waits(
         execution_id: Some(blocked.execution_id),
         step_id: Some(blocked.step_id.clone()),
         block_id: Some(blocked.block_id),
-        skill: facts.map(|facts| facts.uses.key.clone()),
-        action: facts.map(|facts| facts.action.clone()),
-        amount: facts.and_then(|facts| facts.amount.clone()),
+        skill: Some(skill.clone()),
+        action: Some(action.clone()),
+        amount: review.amount.cloned(),
+        amount_text,
+        risk_tier: Some(block.tier),
+        changes: review.changes.into_iter().map(without_values).collect(),
+        earlier_effects: review.earlier_effects,
+        comment_count: Some(review.comment_count).filter(|it| *it > 0),
         ..Notice::new(workspace, blocked.blocked_at, title, &blocked.reason)
     })
 }
@@ -269,20 +299,12 @@ fn incident(workspace: &WorkspaceId, raised: &IncidentRaised) -> Notice {
     }
 }
 
-/// The last facts that policy saw of a step.
-fn facts<'a>(history: &'a [Recorded], step: &StepId) -> Option<&'a StepFacts> {
-    let mut events = history.iter().rev();
-    events.find_map(|recorded| {
-        if let Event::StepJudged(judged) = &recorded.event
-            && judged.step_id == *step
-        {
-            return Some(&judged.facts);
-        }
-        let Event::PlanVerified(verified) = &recorded.event else {
-            return None;
-        };
-        verified.facts.steps.get(step)
-    })
+fn without_values(mut change: InputChange) -> InputChange {
+    change.reason = None;
+    for field in change.fields.iter_mut().flatten() {
+        (field.before, field.after) = (None, None);
+    }
+    change
 }
 
 /// The id of the messages about an event to a destination.

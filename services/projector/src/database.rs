@@ -42,7 +42,7 @@ const CHECKPOINT_PAGES: &str = "4096";
 
 /// The version of the rules by which rows follow from events. Raise it with each change of those rules: when
 /// a database is opened, rows of another version are deleted and built anew from the log.
-const PROJECTION: i64 = 12;
+const PROJECTION: i64 = 13;
 
 /// The statements that delete every row whose content depends on [`PROJECTION`].
 const EMPTY: [&str; 15] = [

@@ -10,7 +10,7 @@ use contracts::{
         executor::EffectOutcome,
         intake::{Resolution, StepResolved},
     },
-    facts::{Amount, StepFacts},
+    facts::StepFacts,
     ids::StepId,
     manifest::Effect,
     operations::approval::AlikeStatus,
@@ -29,7 +29,6 @@ pub struct Effects {
 #[derive(Debug)]
 struct Changing {
     action: Digest,
-    amount: Option<Amount>,
     stands: Option<Stands>,
     /// True if an attempt may have taken effect. No later failure takes that back.
     in_doubt: bool,
@@ -107,11 +106,6 @@ impl Effects {
         }
     }
 
-    /// The money that a step moves.
-    pub fn amount(&self, step: &StepId) -> Option<&Amount> {
-        self.steps.get(step)?.amount.as_ref()
-    }
-
     pub fn of(&self, step: &StepId) -> Option<Stands> {
         self.steps.get(step)?.stands
     }
@@ -128,18 +122,12 @@ impl Effects {
         }
         let parts = [facts.uses.key.as_str(), facts.action.as_str()];
         let action = Digest::of_parts(parts.map(str::as_bytes));
-        let amount = facts.amount.clone();
-        if let Some(step) = self.steps.get_mut(id) {
-            step.amount = amount;
-            return;
-        }
         let step = Changing {
             action,
-            amount,
             stands: None,
             in_doubt: false,
         };
-        self.steps.insert(id.clone(), step);
+        self.steps.entry(id.clone()).or_insert(step);
     }
 
     fn given(&mut self, id: &StepId, inputs: &Digest, status: AlikeStatus, since: Timestamp) {

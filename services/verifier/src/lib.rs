@@ -1,9 +1,10 @@
 //! The verifier: verdicts on plans and steps, and the answers to installations and activations.
 //!
 //! The decisions are made in `policy::verifier`, which replay uses too. This crate determines which
-//! messages wake the verifier, and reads and stores the totals of limits over time (`counting`).
+//! messages wake the verifier, and reads and stores budgets (`budgets`).
 
-mod counting;
+mod budgets;
+mod shared;
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ use edge::{config::Config, serve::Work};
 use host::{
     engine::{self, Handle},
     process::Host,
+    tracked::Tracked,
     trouble::Trouble,
     wake::Wake,
 };
@@ -21,7 +23,12 @@ use journal::delivery::{ConsumerSpec, Purpose};
 use policy::verifier::Judge;
 use tokio::time::Instant;
 
-use self::counting::Counting;
+use self::{budgets::Evaluator, shared::Shared};
+
+/// The version from which an execution is shared between its wake-ups, and the number of such executions that stay
+/// in memory. A list proposes each of its items, and loading the history for each would take quadratic time.
+const SHARED_FROM_VERSION: u64 = 16;
+const EXECUTIONS_KEPT_MAX: usize = 2;
 
 /// Starts the verifier.
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
@@ -43,8 +50,15 @@ pub async fn start_with(host: Arc<Host>, judge: Arc<Judge>) -> anyhow::Result<Wo
         // judge are put off and come back as timers.
         ConsumerSpec::timers(Service::Verifier),
     ];
-    let counting = Counting::new(Arc::clone(&judge));
-    let verifier = Arc::new(Verifier { judge, counting });
+    anyhow::ensure!(
+        host.journal.stores_budgets(),
+        "the log was created by an earlier release and cannot store budgets: run `controlplane install`"
+    );
+    let verifier = Arc::new(Verifier {
+        evaluator: Evaluator::new(Arc::clone(&judge)),
+        judge,
+        executions: Shared::new(EXECUTIONS_KEPT_MAX),
+    });
     let task = tokio::spawn(async move {
         engine::run(host, specs, verifier).await?;
         Ok(())
@@ -57,7 +71,8 @@ pub async fn start_with(host: Arc<Host>, judge: Arc<Judge>) -> anyhow::Result<Wo
 
 struct Verifier {
     judge: Arc<Judge>,
-    counting: Counting,
+    evaluator: Evaluator,
+    executions: Shared<Execution>,
 }
 
 #[async_trait]
@@ -68,7 +83,15 @@ impl Handle for Verifier {
         match wake.aggregate.kind() {
             AggregateKind::Execution => {
                 let waits = |_: &Execution| Vec::new();
-                engine::settle_by(host, &wake, received, &self.counting, waits).await
+                let (mut own, mut shared);
+                let tracked = if wake.event.is_some() && wake.version >= SHARED_FROM_VERSION {
+                    shared = self.executions.lock(host, &wake.aggregate).await;
+                    &mut *shared
+                } else {
+                    own = Tracked::unread(host);
+                    &mut own
+                };
+                engine::settle_by(host, &wake, received, tracked, &self.evaluator, waits).await
             }
             AggregateKind::Skill => {
                 let decide = |state: &Skill, catalogue: &_, now| {
@@ -80,12 +103,13 @@ impl Handle for Verifier {
                 let decide = |state: &Policy, _: &_, now| judge.policy(state, now);
                 engine::settle(host, &wake, received, decide, |_| Vec::new()).await
             }
-            AggregateKind::Incident | AggregateKind::Hold | AggregateKind::Schedule => {
-                Err(Trouble::Poison {
-                    code: "POISON_MESSAGE",
-                    cause: format!("`{}` does not wake the verifier", wake.aggregate),
-                })
-            }
+            AggregateKind::Incident
+            | AggregateKind::Budget
+            | AggregateKind::Hold
+            | AggregateKind::Schedule => Err(Trouble::Poison {
+                code: "POISON_MESSAGE",
+                cause: format!("`{}` does not wake the verifier", wake.aggregate),
+            }),
         }
     }
 }

@@ -231,6 +231,7 @@ events! {
 
     PlanVerified(verifier::PlanVerified) = "plan.verified", Execution, [Verifier];
     StepJudged(verifier::StepJudged) = "execution.step.judged", Execution, [Verifier];
+    BudgetUpdated(verifier::BudgetUpdated) = "budget.updated", Budget, [Verifier];
     SkillInstalled(verifier::SkillInstalled) = "skill.installed", Skill, [Verifier];
     SkillRejected(verifier::SkillRejected) = "skill.rejected", Skill, [Verifier];
     PolicyActivated(verifier::PolicyActivated) = "policy.activated", Policy, [Verifier];

@@ -14,7 +14,7 @@ pub use self::approval::{ApprovalRule, Deputy, DeputyPeriod, Eligible};
 use crate::{
     canonical::{self, Digest, Version},
     ids::{ActionName, Pin, PrincipalId, StepId},
-    limit::{LimitStanding, LocalTime, VisibleInputs},
+    limit::{LimitStanding, LocalTime, Tally, VisibleInputs},
     manifest::{DeclaredRisk, Effect},
     plan::{Mode, RiskTier, Verdict},
 };
@@ -117,9 +117,28 @@ pub struct StepFacts {
     /// The limits that cover the step. One that cannot be told is absent.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, LimitStanding>,
+    /// The money that the execution's other effects move, with their current inputs. Absent if the facts of the
+    /// plan give the same sum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_payments: Option<Tally>,
 }
 
 impl StepFacts {
+    /// True if the step moves money, by its effect or its label.
+    pub fn moves_money(&self) -> bool {
+        self.effect == Effect::Money || self.labels.contains("money")
+    }
+
+    /// What the step adds to a budget or to the total of its plan.
+    pub fn share(&self) -> Tally {
+        let has_amount = self.moves_money() || !self.unread_amount.is_empty();
+        Tally {
+            count: 1,
+            amount: self.amount.clone(),
+            unsummed: has_amount && self.amount.is_none(),
+        }
+    }
+
     /// True if some of the facts change by themselves, so that a verdict on them soon says nothing more.
     pub fn are_momentary(&self) -> bool {
         self.time.is_some() || !self.limits.is_empty()
@@ -235,6 +254,18 @@ pub struct StepVerdict {
     /// Provisional: the step is judged again before it starts, because its inputs come from outputs, or
     /// because policies on it read the time or a limit.
     pub dynamic: bool,
+}
+
+impl StepVerdict {
+    /// Returns whether two verdicts are equal apart from the wording of their reasons.
+    pub fn decides_like(&self, other: &Self) -> bool {
+        let reasons = other.reasons.clone();
+        *other
+            == Self {
+                reasons,
+                ..self.clone()
+            }
+    }
 }
 
 /// The digest of the facts that an event was decided on. The event carries it.

@@ -5,7 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::facts::Amount;
+use crate::{
+    canonical::Digest,
+    facts::Amount,
+    ids::{ExecutionId, StepId},
+};
 
 /// A number of steps, and the money that they move, in each hour, day or month.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -93,6 +97,43 @@ pub struct LimitStanding {
     pub window: String,
     #[serde(flatten)]
     pub tally: Tally,
+    /// Where the log records the total. Absent in predictions, and in verdicts of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<BudgetVersion>,
+}
+
+/// The version of a budget aggregate that a verdict is based on. It includes the step's reservation, if any.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "camelCase")]
+pub struct BudgetVersion {
+    pub id: Digest,
+    /// 0 if the aggregate had no event yet.
+    pub version: u64,
+}
+
+/// What changed a budget's total.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum BudgetChange {
+    /// A step is about to be allowed to start.
+    Reserved(Reservation),
+    /// A step had no effect.
+    Released(Reservation),
+    /// The total of an earlier release with this id was copied into the log.
+    Imported(Digest),
+}
+
+/// The share of a budget that one effect uses.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Reservation {
+    pub execution_id: ExecutionId,
+    pub step_id: StepId,
+    /// Distinguishes the reservations of a step that runs again, or whose inputs change.
+    pub number: u32,
+    pub share: Tally,
 }
 
 /// A number of steps, and the money that they move together.
@@ -106,4 +147,45 @@ pub struct Tally {
     /// Whether the sum is not known: an amount could not be read, or there are several currencies.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unsummed: bool,
+}
+
+impl Tally {
+    /// The sum of two tallies. The amount is unknown if either is, or if their currencies differ.
+    #[must_use]
+    pub fn plus(&self, other: &Self) -> Self {
+        let amount = match (&self.amount, &other.amount) {
+            (Some(sum), Some(more)) => (sum.minor.checked_add(more.minor))
+                .filter(|_| sum.currency == more.currency)
+                .map(|minor| Amount {
+                    minor,
+                    currency: sum.currency.clone(),
+                }),
+            (sum, more) => sum.as_ref().or(more.as_ref()).cloned(),
+        };
+        let is_lost = self.amount.is_some() && amount.is_none();
+        let unsummed = self.unsummed || other.unsummed || is_lost;
+        Self {
+            count: self.count.saturating_add(other.count),
+            amount: amount.filter(|_| !unsummed),
+            unsummed,
+        }
+    }
+
+    /// Subtracts a part of this tally. An unknown amount stays unknown while any step counts.
+    #[must_use]
+    pub fn minus(&self, part: &Self) -> Self {
+        let count = self.count.saturating_sub(part.count);
+        if count == 0 {
+            return Self::default();
+        }
+        let less = part.amount.as_ref().map_or(0, |it| it.minor);
+        Self {
+            count,
+            amount: self.amount.as_ref().map(|sum| Amount {
+                minor: sum.minor.saturating_sub(less),
+                currency: sum.currency.clone(),
+            }),
+            unsummed: self.unsummed,
+        }
+    }
 }

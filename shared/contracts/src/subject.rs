@@ -15,6 +15,7 @@ use std::{
 use sha2::{Digest as _, Sha256};
 
 use crate::{
+    canonical::Digest,
     event::EventName,
     hold::HoldScope,
     ids::{ExecutionId, InvalidId, ScheduleId, SkillKey, WorkspaceId},
@@ -50,6 +51,7 @@ const NOTICES: &str = "notices";
 pub enum AggregateKind {
     Execution,
     Incident,
+    Budget,
     Skill,
     Policy,
     Hold,
@@ -57,9 +59,10 @@ pub enum AggregateKind {
 }
 
 impl AggregateKind {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Execution,
         Self::Incident,
+        Self::Budget,
         Self::Skill,
         Self::Policy,
         Self::Hold,
@@ -70,6 +73,7 @@ impl AggregateKind {
         match self {
             Self::Execution => "execution",
             Self::Incident => "incident",
+            Self::Budget => "budget",
             Self::Skill => "skill",
             Self::Policy => "policy",
             Self::Hold => "hold",
@@ -165,6 +169,11 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Incident, id.to_owned())
     }
 
+    /// One total of a budget, such as that of one actor on one day.
+    pub fn budget(workspace: WorkspaceId, id: &Digest) -> Self {
+        Self::new(workspace, AggregateKind::Budget, id.to_string())
+    }
+
     pub fn skill(workspace: WorkspaceId, key: &SkillKey) -> Self {
         Self::new(workspace, AggregateKind::Skill, key.as_str().to_owned())
     }
@@ -214,7 +223,8 @@ impl AggregateId {
     pub fn execution_id(&self) -> Option<ExecutionId> {
         match self.kind() {
             AggregateKind::Execution | AggregateKind::Incident => self.id().parse().ok(),
-            AggregateKind::Skill
+            AggregateKind::Budget
+            | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
             | AggregateKind::Schedule => None,

@@ -295,6 +295,7 @@ impl Catalogue {
             | Event::ExecutionStopping(_)
             | Event::ExecutionCompleted(_)
             | Event::ExecutionFailed(_)
+            | Event::BudgetUpdated(_)
             | Event::IncidentRaised(_) => {}
         }
     }

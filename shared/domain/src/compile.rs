@@ -435,7 +435,7 @@ fn plan_step(
         action: step.uses.as_ref()?.action.clone(),
         needs: needs.into_iter().collect(),
         after: after.into_iter().collect(),
-        when: conditions::recorded(resolved, params),
+        when: conditions::recorded(resolved, params, rules),
         undoes: step.undoes.clone(),
         retry: step
             .retry

@@ -29,8 +29,9 @@ mod value;
 pub use syntax::{Malformed, Parsed};
 
 /// The version of the evaluation. It is raised when a condition would decide otherwise on the same
-/// outputs, and the older one is kept for the plans that name it.
-pub const ENGINE: u32 = 1;
+/// outputs, and the older one is kept for the plans that name it. Version 1 treats a JSON number without a
+/// fraction as an integer, so that `30.0 / 100.0` is 0 if both come from outputs.
+pub const ENGINE: u32 = 2;
 
 /// The longest condition, in bytes. Longer ones belong into a step of their own.
 pub const LENGTH_MAX: usize = 1000;
@@ -73,7 +74,7 @@ pub fn holds_by<'a>(
     condition: &Condition,
     given: impl Fn(&StepId) -> Option<Given<'a>>,
 ) -> Result<bool, String> {
-    if condition.engine != ENGINE {
+    if !(1..=ENGINE).contains(&condition.engine) {
         let engine = condition.engine;
         return Err(format!("this version does not know engine {engine} of it"));
     }

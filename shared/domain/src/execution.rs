@@ -9,6 +9,7 @@
 //! * [`rules`]: the versions of all these decisions, and the differences between them
 //! * `state`, `step`: the states of an execution and of its steps; `reading`: what a state says
 //! * `fold`: the events that are legal in a state
+//! * `effective`: a step's current inputs, amount, identity and authors; `influence`: who changed them
 //! * `held`: the steps that wait for holds
 //! * `reservation`: a step's share of budgets
 //! * `context`: what the executor's decisions depend on apart from the state
@@ -26,8 +27,10 @@ pub mod verification;
 pub mod waits;
 
 mod context;
+mod effective;
 mod fold;
 mod held;
+mod influence;
 mod reading;
 mod reservation;
 mod state;
@@ -35,6 +38,8 @@ mod step;
 mod undoing;
 
 pub use self::{
+    effective::EffectiveStep,
+    influence::Influence,
     planning::DRAFTS_MAX,
     reservation::Reservations,
     state::{Caller, Corruption, Execution, Judged, Known, Retried, Run, Stage, Stop, Verified},

@@ -11,6 +11,9 @@ use contracts::{
     time::Timestamp,
 };
 
+/// The code of an incident about a rollback that left an effect in place.
+pub const COMPENSATION_FAILED: &str = "COMPENSATION_FAILED";
+
 /// The incidents about one aggregate, by the version of the event that raised each.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Incidents {
@@ -91,7 +94,12 @@ pub fn advice(code: &str) -> &'static str {
         }
         "AGGREGATE_CORRUPT" => {
             "The history does not hold together, so nothing more is done with it. Compare it with a \
-             backup, and submit the intent again if it is still wanted."
+             backup, and check which steps took effect before you submit the missing ones."
+        }
+        COMPENSATION_FAILED => {
+            "An effect was not reversed. Remove the cause and retry the execution, which runs only its unfinished \
+             compensations. If you reverse the effect manually, resolve the compensation step as done instead. \
+             Then resolve the incident."
         }
         "LOG_FORKED" => {
             "Two events stand in one place. Look for a broker that was restored from an old copy, or \

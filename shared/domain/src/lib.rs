@@ -7,14 +7,18 @@
 //! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`]: the aggregates of the catalogue
 //! * [`draft`], [`binding`], [`condition`], [`compile`]: from an intent to a plan
 //! * [`execution`]: the execution and its deciders, one module per writer
+//! * [`budget`]: the totals of limits over time
+//! * [`diff`]: the differences between two values
 //! * [`incident`]: the faults that somebody has to look at
 //! * [`record`], [`trace`]: an execution and its history as readers see them
 //! * [`evidence`]: proofs for others that the log was not changed
 
 pub mod binding;
+pub mod budget;
 pub mod catalogue;
 pub mod compile;
 pub mod condition;
+pub mod diff;
 pub mod draft;
 pub mod evidence;
 pub mod execution;

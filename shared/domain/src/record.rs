@@ -3,13 +3,14 @@
 //! * [`waiting`]: what an execution waits for from outside
 //! * [`progress`]: when each step was blocked, begun and ended
 //! * [`explained`]: all of it in sentences
+//! * [`review`]: what approvers are shown
 //! * `undone`: what a run takes back
 
 use std::collections::BTreeMap;
 
 use contracts::{
     events::{
-        intake::{StepCorrected, StepResolved},
+        intake::{Resolution, StepCorrected, StepResolved},
         planner::RejectionCause,
     },
     facts::StepVerdict,
@@ -17,21 +18,25 @@ use contracts::{
     ids::StepId,
     manifest::Effect,
     operations::execution::{
-        Corrected, Doubt, ExecutionRecord, Failure, OpenApproval, Resolved, StepStatus,
-        StepSummary, Vote,
+        Corrected, Doubt, ExecutionRecord, Failure, Resolved, StepStatus, StepSummary,
     },
     plan::{Finding, Mode, PlanStep, RiskTier, Status, Verdict},
     record::Recorded,
     time::Timestamp,
 };
 
-use crate::execution::{Block, Execution, Known, Stage, Step, StepState, Stop, running, steps};
+use crate::execution::{
+    Block, Execution, Known, Stage, Step, StepState, Stop, intake, running, steps,
+};
 
 pub mod explained;
 pub mod progress;
+pub mod review;
 pub mod waiting;
 
 mod undone;
+
+pub use review::{approval, open_approvals};
 
 /// The code of an execution whose history does not hold together.
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
@@ -121,13 +126,14 @@ pub fn record(known: &Known) -> ExecutionRecord {
             steps.map(|step| summary(known, step)).collect()
         }),
         not_undone: undone::never(known),
+        unfinished_compensations: undone::unfinished(known),
         waiting_for: {
             let waits: Vec<_> = waiting::of(known).into_iter().collect();
             (!waits.is_empty()).then_some(waits)
         },
         paused: None,
         held: held(known),
-        comments: None,
+        comments: (!known.comments.is_empty()).then(|| review::comments(known).collect()),
         caller_disconnected_at: known.caller_disconnected_at(),
         collected_at: known.collected_at(),
         due_at: due_at(known),
@@ -171,7 +177,7 @@ fn verdict<'a>(known: &'a Known, id: &StepId) -> Option<&'a StepVerdict> {
         .steps()
         .and_then(|steps| steps.get(id)?.judgement.as_ref());
     match judgement {
-        Some(judgement) => Some(&judgement.verdict),
+        Some(judgement) => Some(&judgement.event.verdict),
         None => known.judged()?.verdict.steps.get(id),
     }
 }
@@ -283,16 +289,8 @@ fn may_retry(known: &Known) -> Option<bool> {
     };
     let has_room = known.head.version < known.rules.events_max();
     let goes_on = run.as_ref().is_some_and(|run| !run.has_undone());
-    Some(goes_on && stop.code.may_retry() && has_room)
-}
-
-/// Whether a person may say what became of a step, as [`crate::execution::intake::resolve`] decides it.
-fn may_resolve(known: &Known, step: &Step) -> bool {
-    let has_room = known.head.version < known.rules.events_max();
-    let is_permitted =
-        may_retry(known).is_some_and(|may| may || (has_room && !step.doubts.is_empty()));
-    let run = known.run_id().filter(|_| is_permitted);
-    run.is_some_and(|run| step.may_be_resolved() && step.resolved_after(run).is_none())
+    let resumes_rollback = !intake::retried_compensations(known, None).is_empty();
+    Some(((goes_on && stop.code.may_retry()) || resumes_rollback) && has_room)
 }
 
 fn resolved(said: &StepResolved) -> Resolved {
@@ -379,6 +377,7 @@ fn planned(known: &Known, plan_step: &PlanStep, verdict: Option<&StepVerdict>) -
         output_deviations: None,
         awaits_tool: None,
         completed_read: None,
+        awaited_signal: None,
     }
 }
 
@@ -391,11 +390,12 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
     };
     summary.attempts = step.attempts;
     summary.may_have_been_done = doubt(step);
-    summary.may_resolve = may_resolve(known, step).then_some(true);
+    let resolvable = known.check_resolution(&plan_step.id, Resolution::NotDone, known.rules);
+    summary.may_resolve = resolvable.is_ok().then_some(true);
     summary.resolved = step.resolved.as_deref().map(resolved);
     summary.corrected = step.corrected.as_deref().map(corrected);
     summary.inputs_digest = inputs_digest(step);
-    summary.approval = awaited_votes(known, step).map(approval);
+    summary.approval = review::awaited_votes(known, step).map(|block| approval(known, block));
     match &step.state {
         _ if step.undone => summary.status = StepStatus::Compensated,
         StepState::Pending | StepState::Proposed { .. } | StepState::RetryWait { .. }
@@ -415,8 +415,9 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         StepState::Proposed { .. } => summary.status = StepStatus::Proposed,
         StepState::Started(attempt) => {
             summary.status = StepStatus::Started;
-            let run = known.run().filter(|_| steps::ends_by_itself(plan_step));
-            let over = run.map(|run| steps::wait_over(run, plan_step, attempt));
+            let is_wait = steps::ends_by_itself(plan_step);
+            let over = is_wait.then(|| steps::wait_over(known, plan_step, attempt));
+            summary.awaited_signal = known.effective_of(plan_step).signal_name();
             summary.due_at = Some(over.unwrap_or(attempt.timeout_at));
         }
         StepState::Accepted { expires_at, .. } => {
@@ -500,12 +501,6 @@ fn doubt(step: &Step) -> Option<Doubt> {
     })
 }
 
-/// The block of a step that a vote would still count for.
-fn awaited_votes<'a>(known: &Known, step: &'a Step) -> Option<&'a Block> {
-    let under_way = matches!(known.stage, Stage::Running(_)) && known.moves(step);
-    under_way.then(|| step.open_block()).flatten()
-}
-
 fn is_permitted(known: &Known, step: &Step, verdict: Option<&StepVerdict>) -> bool {
     let Stage::Running(run) = &known.stage else {
         return false;
@@ -529,40 +524,7 @@ fn inputs_digest(step: &Step) -> Option<contracts::canonical::Digest> {
         | StepState::Failed { .. }
         | StepState::Skipped { .. } => of_block().or_else(|| {
             let judgement = step.judgement.as_ref();
-            judgement.map(|judgement| judgement.inputs_digest)
+            judgement.map(|judgement| judgement.event.inputs_digest)
         }),
-    }
-}
-
-/// The blocks that wait for votes, by step.
-pub fn open_approvals(known: &Known) -> BTreeMap<StepId, &Block> {
-    let steps = known.steps().into_iter().flatten();
-    steps
-        .filter_map(|(id, step)| Some((id.clone(), awaited_votes(known, step)?)))
-        .collect()
-}
-
-/// A block as its voters see it.
-pub fn approval(block: &Block) -> OpenApproval {
-    let opened = &block.opened;
-    let deputies: Vec<_> = opened.approval.periods(opened.blocked_at).collect();
-    OpenApproval {
-        deputies: (!deputies.is_empty()).then_some(deputies),
-        block_id: opened.block_id,
-        plan_hash: opened.plan_hash,
-        inputs_digest: opened.inputs_digest,
-        quorum: opened.approval.quorum,
-        eligible: opened.approval.eligible.clone(),
-        plan_hash_required: opened.approval.plan_hash_required,
-        votes: block
-            .votes
-            .iter()
-            .map(|(by, at)| Vote {
-                by: by.clone(),
-                approved_at: *at,
-            })
-            .collect(),
-        expires_at: opened.expires_at,
-        reason: opened.reason.clone(),
     }
 }

@@ -150,6 +150,7 @@ const fn shown(event: EventName) -> &'static [&'static str] {
         EventName::ScheduleDisabled => &["scheduleId"],
         EventName::NoticeTestRequested => &["destination"],
         EventName::NoticesReported => &["answers"],
+        EventName::BudgetUpdated => &["updatedAt"],
         EventName::IncidentRaised => &["code", "about", "eventId", "service"],
         EventName::IncidentResolved => &["code"],
         EventName::DraftRequested => &["attempt", "expiresAt"],
@@ -276,6 +277,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         | Event::StepJudged(_)
         | Event::SkillInstalled(_)
         | Event::SkillRejected(_)
+        | Event::BudgetUpdated(_)
         | Event::PolicyActivated(_)
         | Event::PolicyRefused(_)
         | Event::NoticesReported(_)
@@ -343,6 +345,7 @@ pub fn step_of(event: &Event) -> Option<&StepId> {
         | Event::PlanVerified(_)
         | Event::SkillInstalled(_)
         | Event::SkillRejected(_)
+        | Event::BudgetUpdated(_)
         | Event::PolicyActivated(_)
         | Event::PolicyRefused(_)
         | Event::ExecutionStarted(_)

@@ -35,6 +35,7 @@ use std::{
     time::Duration,
 };
 
+use contracts::canonical::reading::file;
 use contracts::{plan::Finding, time::Timestamp};
 use journal::chain;
 use serde_json::Value;
@@ -301,7 +302,11 @@ fn read(
         path: shown(),
         faults,
     };
-    let document = Document::parse(&bytes).map_err(refused)?;
+    let file = file::decode(&bytes, path).map_err(|error| ProvidersError::Unreadable {
+        path: shown(),
+        source: io::Error::new(io::ErrorKind::InvalidData, error),
+    })?;
+    let document = Document::parse(file.json.as_bytes()).map_err(refused)?;
     let mut trusted = Vec::new();
     let mut faults = Vec::new();
     for (at, provider) in document.providers.into_iter().enumerate() {

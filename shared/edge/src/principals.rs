@@ -22,7 +22,7 @@ use std::{
 use anyhow::Context as _;
 use axum::http::{HeaderMap, header::AUTHORIZATION};
 use contracts::{
-    canonical::{Digest, reading::text::decoded},
+    canonical::{Digest, reading::file},
     facts::{Actor, ActorType},
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
@@ -522,9 +522,9 @@ fn written(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         Err(source) => return Err(unreadable(source)),
     };
-    let text = decoded(&bytes)
+    let file = file::decode(&bytes, path)
         .map_err(|error| unreadable(io::Error::new(io::ErrorKind::InvalidData, error)))?;
-    Ok(Document::parse(&text, &shown())?.principals)
+    Ok(Document::parse(&file.json, &shown())?.principals)
 }
 
 /// Adds the grants that the credential's roles stand for.

@@ -7,8 +7,8 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::{
-    execution::Execution, hold::Holds, incident::Incidents, notices::Notices, policy::Policy,
-    schedule::Schedule, skill::Skill,
+    budget::Budget, execution::Execution, hold::Holds, incident::Incidents, notices::Notices,
+    policy::Policy, schedule::Schedule, skill::Skill,
 };
 use journal::{
     Journal, Unavailable,
@@ -17,6 +17,9 @@ use journal::{
 
 /// The fold of one aggregate's events.
 pub trait Aggregate: Sized + Send {
+    /// Set if this many of the last events are sufficient to restore the state, however long the history is.
+    const RESTORED_FROM_LAST: Option<usize> = None;
+
     fn empty() -> Self;
     #[must_use]
     fn evolve(self, recorded: &Recorded) -> Self;
@@ -108,6 +111,22 @@ impl Aggregate for Policy {
 }
 
 impl Aggregate for Incidents {
+    fn empty() -> Self {
+        Self::default()
+    }
+
+    fn evolve(self, recorded: &Recorded) -> Self {
+        Self::evolve(self, recorded)
+    }
+
+    fn head(&self) -> Option<&Head> {
+        self.head.as_ref()
+    }
+}
+
+impl Aggregate for Budget {
+    const RESTORED_FROM_LAST: Option<usize> = Some(domain::budget::RECENT_MAX);
+
     fn empty() -> Self {
         Self::default()
     }

@@ -189,14 +189,16 @@ where
     D: Fn(&A, &Catalogue, Timestamp) -> Vec<Event> + Send + Sync,
     W: Fn(&A) -> Vec<Timer> + Send + Sync,
 {
-    settle_by(host, wake, received, &Pure(decide), waits).await
+    let tracked = &mut Tracked::unread(host);
+    settle_by(host, wake, received, tracked, &Pure(decide), waits).await
 }
 
-/// Like [`settle`], for a decision that reads something first.
+/// Like [`settle`], for a decision that reads something first. `tracked` may be left from an earlier wake-up.
 pub async fn settle_by<A, W>(
     host: &Host,
     wake: &Wake,
     received: Instant,
+    tracked: &mut Tracked<A>,
     decider: &dyn Decide<A>,
     waits: W,
 ) -> Result<(), Trouble>
@@ -205,7 +207,6 @@ where
     W: Fn(&A) -> Vec<Timer> + Send + Sync,
 {
     let aggregate = &wake.aggregate;
-    let mut tracked = Tracked::<A>::unread(host);
     if let Some(event) = &wake.event {
         tracked.take(host, event, wake.epoch, received);
     }

@@ -39,13 +39,25 @@ pub struct Incident {
 
 /// Stores the incident, unless the same one is already open.
 pub async fn raise(host: &Host, incident: &Incident) -> Result<(), RaiseError> {
+    raise_unless(host, incident, |it| {
+        it.has_open(incident.code, &incident.cause)
+    })
+    .await
+}
+
+/// Stores the incident, unless `is_known` finds it among the earlier ones.
+pub async fn raise_unless(
+    host: &Host,
+    incident: &Incident,
+    is_known: impl Fn(&Incidents) -> bool,
+) -> Result<(), RaiseError> {
     let now = host.now();
     let aggregate = AggregateId::incident(incident.workspace.clone(), &incident.subject_id);
     let mut incidents = Tracked::<Incidents>::unread(host);
     loop {
         incidents.refresh(host, &aggregate, 0).await?;
-        // Each wake-up finds the same fault again. It is reported once until it is resolved.
-        if incidents.state.has_open(incident.code, &incident.cause) {
+        // Each wake-up finds the same fault again.
+        if is_known(&incidents.state) {
             return Ok(());
         }
         tracing::error!(

@@ -153,7 +153,7 @@ impl<A: Aggregate> Tracked<A> {
         Ok(())
     }
 
-    /// Reads the whole history.
+    /// Reads and returns the whole history. An aggregate that is restored from its last events returns none.
     pub async fn load(
         &mut self,
         host: &Host,
@@ -161,9 +161,16 @@ impl<A: Aggregate> Tracked<A> {
         read: Read,
     ) -> Result<Vec<(Position, Recorded)>, LoadError> {
         let as_of = AsOf::now(host.journal.as_ref());
-        let events = host.journal.load(aggregate, read).await?;
+        let (state, events) = if let Some(count) = A::RESTORED_FROM_LAST {
+            let latest = host.journal.latest(aggregate, count).await?;
+            latest.iter().try_for_each(aggregate::known)?;
+            (latest.iter().fold(A::empty(), A::evolve), Vec::new())
+        } else {
+            let events = host.journal.load(aggregate, read).await?;
+            (aggregate::fold(&events)?, events)
+        };
         *self = Self {
-            state: aggregate::fold(&events)?,
+            state,
             as_of,
             trust: Trust::Full,
             delivered: None,

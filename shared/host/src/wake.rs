@@ -76,6 +76,7 @@ impl Wake {
                 aggregate.execution_id()
             }
             AggregateKind::Incident
+            | AggregateKind::Budget
             | AggregateKind::Execution
             | AggregateKind::Skill
             | AggregateKind::Policy

@@ -127,6 +127,7 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
                     EventName::Resumed,
                     EventName::ExecutionSignalled,
                     EventName::StepCorrected,
+                    EventName::StepResolved,
                     EventName::HoldLifted,
                     EventName::IncidentResolved,
                 ],

@@ -83,7 +83,7 @@ use crate::{
     object::ObjectError,
     presence::Presence,
     request::{Reply, Request, RequestError, Requests},
-    spent::{SpendError, Spending, SpentTotals},
+    spent::SpentTotals,
     stored::Entry,
     tail::{Scope, Tail, TailError},
     timer::Timer,
@@ -248,14 +248,24 @@ impl Journal for JetStreamJournal {
     async fn spent(
         &self,
         workspace: &WorkspaceId,
-        counts: &[Digest],
-        read: Read,
+        ids: &[Digest],
     ) -> Result<SpentTotals, Unavailable> {
-        self.read_totals(workspace, counts, read).await
+        self.read_totals(workspace, ids).await.map_err(|error| {
+            let refused = !error.is_transient();
+            Unavailable::new("read the totals of budgets", error).refused(refused)
+        })
     }
 
-    async fn spend(&self, workspace: &WorkspaceId, spending: &Spending) -> Result<u64, SpendError> {
-        self.replace_total(workspace, spending).await
+    fn stores_budgets(&self) -> bool {
+        self.stores_budgets
+    }
+
+    async fn latest(
+        &self,
+        aggregate: &AggregateId,
+        count: usize,
+    ) -> Result<Vec<Recorded>, LoadError> {
+        self.latest_of(aggregate, count).await
     }
 
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {

@@ -14,7 +14,7 @@ pub(crate) const OBJECTS: &str = "CONTROL_PLANE_OBJECTS";
 /// The common prefix of the names of all inboxes. In older logs it is the name of the only inbox.
 pub const INBOX: &str = "CONTROL_PLANE_INBOX";
 pub(crate) const REFUSED: &str = "CONTROL_PLANE_REFUSED";
-/// How much of each limit over time is taken.
+/// The totals of budgets that earlier releases stored.
 pub(crate) const SPENT: &str = "CONTROL_PLANE_SPENT";
 
 /// The stream of a workspace's inbox. Each workspace has its own, because the broker reveals the content of a

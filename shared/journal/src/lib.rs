@@ -61,7 +61,7 @@ use crate::{
     object::ObjectError,
     presence::Presence,
     request::{Reply, Request, RequestError, Requests},
-    spent::{SpendError, Spending, SpentTotals},
+    spent::SpentTotals,
     stored::Entry,
     tail::{Scope, Tail, TailError},
     timer::Timer,
@@ -136,6 +136,18 @@ pub trait Journal: Send + Sync {
     /// each other and against `after`.
     async fn page(&self, aggregate: &AggregateId, after: Option<&Head>) -> Result<Page, LoadError>;
 
+    /// Loads at most `count` consecutive events that end with the leader's head, without reading the whole history.
+    /// Apart from the head, archived events may be omitted.
+    async fn latest(
+        &self,
+        aggregate: &AggregateId,
+        count: usize,
+    ) -> Result<Vec<Recorded>, LoadError> {
+        let events = self.load(aggregate, Read::Confirmed).await?;
+        let older = events.len().saturating_sub(count);
+        Ok(events.into_iter().skip(older).map(|(_, it)| it).collect())
+    }
+
     /// The last event of an aggregate, according to the leader of its stream.
     async fn head(&self, aggregate: &AggregateId) -> Result<Option<(Position, Head)>, LoadError>;
 
@@ -193,27 +205,19 @@ pub trait Journal: Send + Sync {
     /// Reads the bytes with this digest, and verifies them.
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError>;
 
-    /// Reads the totals of limits with these names. Those that were never stored, or whose time is over, are
-    /// absent.
+    /// Reads the totals of budgets that an earlier release stored outside the log. Those that it never stored, or
+    /// whose window has ended, are absent.
     async fn spent(
         &self,
         _workspace: &WorkspaceId,
-        _counts: &[Digest],
-        _read: Read,
+        _ids: &[Digest],
     ) -> Result<SpentTotals, Unavailable> {
-        let why = "this log keeps no totals";
-        Err(Unavailable::new("read how much of a limit is taken", why).refused(true))
+        Ok(SpentTotals::new())
     }
 
-    /// Replaces the total of a limit, unless another one was stored since it was read. Returns its revision.
-    async fn spend(
-        &self,
-        _workspace: &WorkspaceId,
-        _spending: &Spending,
-    ) -> Result<u64, SpendError> {
-        let why = "this log keeps no totals";
-        let unavailable = Unavailable::new("store how much of a limit is taken", why);
-        Err(unavailable.refused(true).into())
+    /// Returns false if the streams were created by an earlier release, and accept no events of budgets yet.
+    fn stores_budgets(&self) -> bool {
+        true
     }
 
     /// Sends a request to a process that serves the subject.

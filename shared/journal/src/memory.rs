@@ -34,7 +34,6 @@ use crate::{
     layout::StreamCount,
     object::{OBJECT_BYTES_MAX, ObjectError},
     request::{Reply, Request, RequestError, Requests},
-    spent::{SpendError, Spending, SpentTotals},
     stored::{Entry, Raw},
     tail::{Scope, Tail, TailError},
     timer::Timer,
@@ -446,24 +445,6 @@ impl Journal for MemoryJournal {
         let state = self.shared.lock();
         let found = state.objects.get(digest).cloned();
         found.ok_or(ObjectError::Missing(*digest))
-    }
-
-    async fn spent(
-        &self,
-        workspace: &WorkspaceId,
-        counts: &[Digest],
-        _: Read,
-    ) -> Result<SpentTotals, Unavailable> {
-        let state = self.shared.lock();
-        let found = counts.iter().filter_map(|count| {
-            let (_, spent) = state.spent.get(&(workspace.clone(), *count))?;
-            Some((*count, spent.clone()))
-        });
-        Ok(found.collect())
-    }
-
-    async fn spend(&self, workspace: &WorkspaceId, spending: &Spending) -> Result<u64, SpendError> {
-        self.shared.lock().spend(workspace, spending)
     }
 
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {

@@ -176,7 +176,7 @@ pub fn for_service(
         }
     }
     if service == Service::Verifier {
-        // No other service may change what is left of a limit.
+        // The verifier of an earlier release writes these totals until it is replaced. This one only reads them.
         publish.extend([
             format!("{SPENT_ROOT}.>"),
             format!("$JS.API.STREAM.MSG.GET.{SPENT}"),

@@ -1,48 +1,19 @@
-//! What limits over time have given out: a total for each count, kept as long as its window lasts.
+//! The totals of budgets that releases before rules version 3 kept outside the log.
 //!
-//! Only the verifier writes them. It stores a total only if nobody has changed it since it was read, so two
-//! verdicts can never both take the last of a limit.
+//! Nothing writes them any more. The verifier copies one into the log when a step needs it, and the broker deletes
+//! each when its window has ended.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use contracts::{canonical::Digest, ids::WorkspaceId};
 
-use crate::Unavailable;
-
-/// The root of the subjects of totals, followed by the workspace and the count.
+/// The root of the subjects of totals, followed by the workspace and the id.
 pub const SPENT_ROOT: &str = "cp.spent";
 
-/// A stored total.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Spent {
-    /// The place of the total in its stream. Another one there has another place.
-    pub revision: u64,
-    pub total: Bytes,
-}
+/// The totals that were found, as JSON, by their ids.
+pub type SpentTotals = BTreeMap<Digest, Bytes>;
 
-/// The totals that were found, by their counts.
-pub type SpentTotals = BTreeMap<Digest, Spent>;
-
-/// A total that is to take the place of another.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Spending {
-    pub count: Digest,
-    /// The revision that it was made from, or 0 if there was none.
-    pub after: u64,
-    pub total: Bytes,
-    pub kept: Duration,
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum SpendError {
-    /// Read the total again, and decide again.
-    #[error("another total is stored there since")]
-    Conflict,
-    #[error(transparent)]
-    Unavailable(#[from] Unavailable),
-}
-
-pub(crate) fn subject(workspace: &WorkspaceId, count: &Digest) -> String {
-    format!("{SPENT_ROOT}.{workspace}.{count}")
+pub(crate) fn subject(workspace: &WorkspaceId, id: &Digest) -> String {
+    format!("{SPENT_ROOT}.{workspace}.{id}")
 }

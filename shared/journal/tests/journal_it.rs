@@ -40,12 +40,12 @@ mod permitted;
 #[path = "journal_it/placing.rs"]
 mod placing;
 // Private modules are included here, because the library has no test binary of its own.
+#[path = "journal_it/latest.rs"]
+mod latest;
 #[path = "../src/jetstream/pulse.rs"]
 mod pulse;
 #[path = "journal_it/samples.rs"]
 mod samples;
-#[path = "journal_it/spending.rs"]
-mod spending;
 #[path = "journal_it/starting.rs"]
 mod starting;
 #[path = "journal_it/tiers.rs"]
@@ -169,10 +169,8 @@ conform! {
         a_tail_of_one_aggregate_shows_nothing_else
         a_tail_beyond_the_end_is_refused
         a_request_is_answered_by_one_of_those_who_serve;
-    spending:
-        of_many_who_take_from_one_total_one_wins
-        totals_of_two_workspaces_are_two
-        a_total_is_gone_when_its_window_is_over;
+    latest:
+        the_last_events_are_read_without_the_history;
     waking:
         a_timer_fires_once_and_is_gone_when_acknowledged
         a_timer_for_the_end_of_time_waits

@@ -36,6 +36,9 @@ pub struct Annotations {
     /// `@expires("24h")`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expires_after_ms: Option<u64>,
+    /// `@editAndApprove("true")`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edit_and_approve: Option<bool>,
 }
 
 /// The largest quorum. Nobody gathers more votes than this for one step.
@@ -107,6 +110,10 @@ impl Annotations {
                         "expires",
                         "use a time up to 90 days, such as `30m`, `24h` or `7d`",
                     ),
+                },
+                "editAndApprove" => match value.parse() {
+                    Ok(is_allowed) => said.edit_and_approve = Some(is_allowed),
+                    Err(_) => malformed("editAndApprove", "use `true` or `false`"),
                 },
                 unknown => faults.push(Fault::AnnotationUnknown {
                     at: at.to_owned(),

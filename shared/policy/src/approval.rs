@@ -44,6 +44,7 @@ pub fn standard(tier: RiskTier) -> ApprovalRule {
         expires_after_ms: EXPIRES_AFTER_MS,
         plan_hash_required: tier >= RiskTier::High,
         deputies: BTreeSet::new(),
+        edit_and_approve: false,
     }
 }
 
@@ -57,7 +58,10 @@ pub(crate) fn strictest<'a>(
     let mut rule = standard(tier);
     let mut voters: Option<BTreeSet<Deputy>> = None;
     let mut expires_after_ms: Option<u64> = None;
+    let mut may_edit: Option<bool> = None;
     for said in deciding {
+        // One policy may allow it, and any other may veto that.
+        may_edit = may_edit.into_iter().chain(said.edit_and_approve).min();
         rule.quorum = rule.quorum.max(said.quorum.unwrap_or(1));
         if let Some(approvers) = &said.approvers {
             let approvers = approvers.iter().cloned().map(Deputy::always);
@@ -80,6 +84,7 @@ pub(crate) fn strictest<'a>(
             expires_after_ms = Some(expires_after_ms.map_or(ms, |before| before.min(ms)));
         }
     }
+    rule.edit_and_approve = may_edit == Some(true) && tier < RiskTier::High;
     if let Some(mut voters) = voters {
         let always = voters.iter().filter(|it| is_approver(it));
         rule.eligible = always.map(|it| it.who.clone()).collect();

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cedar_policy::{Authorizer, Context, Decision, Effect, PolicySet};
-use chrono_tz::Tz;
 use contracts::{
     bundle::{Bundle, BundleFinding},
     facts::{Amount, Eligible, Facts, StepFacts, TextSignal},
@@ -11,6 +10,7 @@ use contracts::{
     limit::{InputType, Limit},
     plan::Verdict,
 };
+use jiff::tz::TimeZone;
 use skills::entry_point::is_reserved;
 
 use crate::{
@@ -38,7 +38,7 @@ pub struct Engine {
     /// The inputs that policies may see, and the limits.
     pub(crate) inputs: BTreeMap<String, InputType>,
     pub(crate) limits: BTreeMap<String, Limit>,
-    pub(crate) zone: Tz,
+    pub(crate) zone: TimeZone,
     /// True if any policy reads the time.
     pub(crate) tells_time: bool,
     pub(crate) verdicts: Verdicts,
@@ -99,13 +99,48 @@ impl Engine {
 
     /// The skills and actions that policies name, such as `shop` and `shop/refund`, each with the policy's id.
     pub fn named_resources(&self) -> impl Iterator<Item = (&str, String)> {
+        let resources = self
+            .resources()
+            .filter(|(_, kind, name)| *kind == kind_of(name));
+        resources.map(|(id, _, name)| (id, name))
+    }
+
+    /// Describes each literal such as `Skill::"shop/refund"`, whose type and name contradict each other.
+    pub fn misused_resources(&self) -> impl Iterator<Item = String> {
+        let misused = self
+            .resources()
+            .filter(|(_, kind, name)| *kind != kind_of(name));
+        misused.map(|(id, kind, name)| {
+            let meant = kind_of(&name);
+            format!("policy `{id}` names `{kind}::{name:?}`, which matches nothing: write `{meant}::{name:?}`")
+        })
+    }
+
+    /// The policy, the entity type and the id of each literal that names a skill or an action.
+    fn resources(&self) -> impl Iterator<Item = (&str, String, String)> {
         self.policies.iter().flat_map(|(id, policy)| {
             let parsed = cedar_policy::Policy::parse(None, &policy.text).ok();
             let entities = parsed.map(|it| it.entity_literals()).unwrap_or_default();
-            let resources = entities
-                .into_iter()
-                .filter(|it| ["Skill", "SkillAction"].contains(&it.type_name().basename()));
-            resources.map(|it| (id.as_str(), it.id().unescaped().to_owned()))
+            let named = entities.into_iter().map(|it| {
+                (
+                    id.as_str(),
+                    it.type_name().basename().to_owned(),
+                    it.id().unescaped().to_owned(),
+                )
+            });
+            named.filter(|(_, kind, _)| ["Skill", "SkillAction"].contains(&kind.as_str()))
+        })
+    }
+
+    /// Each input that a policy reads, after the id of the policy.
+    pub fn read_inputs(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.policies.iter().flat_map(|(id, policy)| {
+            let is_read =
+                |name: &&String| policy.reads.contains(&InputFact::Input((*name).clone()));
+            self.inputs
+                .keys()
+                .filter(is_read)
+                .map(|name| (id.as_str(), name.as_str()))
         })
     }
 
@@ -350,6 +385,15 @@ impl Engine {
             }
         }
         Ok(blocking)
+    }
+}
+
+/// The entity type that a resource with this id has.
+fn kind_of(name: &str) -> &'static str {
+    if name.contains('/') {
+        "SkillAction"
+    } else {
+        "Skill"
     }
 }
 

@@ -219,6 +219,7 @@ fn step_facts(
         inputs: visible_inputs,
         time: None,
         limits: BTreeMap::new(),
+        other_payments: None,
     })
 }
 

@@ -39,7 +39,7 @@ pub enum Fault {
     ///
     /// Stored refusals hold this text and replay compares it, so newer annotations are not added to it.
     #[error(
-        "{at}policy `{policy}`: `@{name}` is not known; use `@id`, `@reason`, `@risk`, `@quorum`, `@approvers`, `@expires` or `@description`"
+        "{at}policy `{policy}`: `@{name}` is not known; use `@id`, `@reason`, `@risk`, `@quorum`, `@approvers`, `@deputies`, `@escalate`, `@expires`, `@editAndApprove` or `@description`"
     )]
     AnnotationUnknown {
         at: String,

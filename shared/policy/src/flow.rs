@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contracts::{
     facts::{Amount, Facts, PlanFlow, StepFacts},
     ids::StepId,
+    limit::Tally,
     manifest::{Effect, OPEN_WORLD},
     plan::Plan,
 };
@@ -23,7 +24,7 @@ pub fn of(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {
         reads_secrets: any(reads_secrets),
         reads_personal_data: any(reads_personal_data),
         sends_outside: any(sends_outside),
-        moves_money: any(moves_money),
+        moves_money: any(StepFacts::moves_money),
         sensitive_data_leaves: plan.steps.iter().any(|step| {
             facts.get(&step.id).is_some_and(sends_outside)
                 && (step.uses_secrets()
@@ -39,31 +40,29 @@ pub fn of(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {
 /// a step moves its money back and does not count, but for its own question. Returns `None` if any amount
 /// is not known, or if they are in several currencies.
 pub fn moved(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amount> {
-    let others = plan
-        .steps
-        .iter()
-        .filter(|(other, it)| *other != id && !it.undoes);
-    let others = others.map(|(_, other)| other).filter(|_| !step.undoes);
-    let steps = others.chain([step]);
-    let mut moving = steps.filter(|step| moves_money(step));
-    let first = moving.next()?.amount.clone()?;
-    moving.try_fold(first, |sum, step| {
-        let more = step.amount.as_ref()?;
-        (more.currency == sum.currency).then_some(Amount {
-            minor: sum.minor.checked_add(more.minor)?,
-            currency: sum.currency,
-        })
-    })
+    let others = match &step.other_payments {
+        _ if step.undoes => Tally::default(),
+        Some(current) => current.clone(),
+        None => planned_besides(plan, id),
+    };
+    if step.moves_money() {
+        others.plus(&step.share()).amount
+    } else {
+        others.amount
+    }
+}
+
+/// The money that the plan's other steps move, as far as it was known before the first one ran.
+pub fn planned_besides(plan: &Facts, id: &StepId) -> Tally {
+    let others = plan.steps.iter();
+    let others = others.filter(|(other, it)| *other != id && !it.undoes && it.moves_money());
+    others.fold(Tally::default(), |sum, (_, step)| sum.plus(&step.share()))
 }
 
 pub fn sends_outside(step: &StepFacts) -> bool {
     step.effect == Effect::External
         || step.labels.contains("external")
         || step.labels.contains(OPEN_WORLD)
-}
-
-pub fn moves_money(step: &StepFacts) -> bool {
-    step.effect == Effect::Money || step.labels.contains("money")
 }
 
 fn reads_secrets(step: &StepFacts) -> bool {

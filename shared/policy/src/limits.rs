@@ -1,10 +1,9 @@
 //! Limits over time: which steps they cover, and how a step stands in them.
 //!
 //! Each limit has a count for each value that it counts by, in each window. A [`Slot`] is one such count,
-//! and a [`total::Total`] says how much of it is taken.
+//! and a [`domain::budget::Budget`] records how much of it is used.
 //!
 //! * [`window`]: hours, days and months in a time zone
-//! * [`total`]: totals, and the steps that count in them
 //! * [`past`]: past steps in the limits of another bundle
 //! * `check`: the faults of what a bundle says of limits, and its part of the schema
 //! * `context`: what Cedar sees of limits
@@ -14,13 +13,12 @@ pub(crate) mod check;
 pub(crate) mod context;
 pub mod past;
 pub mod told;
-pub mod total;
 pub mod window;
 
 use contracts::{
     canonical::Digest,
     facts::{Actor, StepFacts},
-    limit::{InputValue, Limit, Window},
+    limit::{InputValue, Limit, LocalTime},
     time::Timestamp,
 };
 use unicode_normalization::UnicodeNormalization as _;
@@ -31,6 +29,7 @@ use crate::{engine::Engine, request::resource_id};
 pub(crate) const ACTOR: &str = "actor";
 pub(crate) const SKILL: &str = "skill";
 pub(crate) const CURRENCY: &str = "currency";
+pub const BUILT_IN_KEYS: [&str; 3] = [ACTOR, SKILL, CURRENCY];
 
 /// One count of a limit, such as that of an actor today.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,20 +38,10 @@ pub struct Slot {
     pub digest: Digest,
     /// The name of the count without normalised keys, if it differs. Released versions stored totals under it.
     pub exact: Option<Digest>,
-    pub per: Window,
+    /// The name of the limit.
+    pub name: String,
     /// The hour, day or month, as a [`contracts::limit::LimitStanding`] says it.
     pub window: String,
-}
-
-impl Slot {
-    /// The count that has this step's exact keys, if it is another one.
-    pub(crate) fn with_exact_keys(&self) -> Option<Self> {
-        self.exact.map(|digest| Self {
-            digest,
-            exact: None,
-            ..self.clone()
-        })
-    }
 }
 
 impl Engine {
@@ -70,8 +59,27 @@ impl Engine {
         })
     }
 
+    /// The counts in which a step stands, each with its limit. Those whose key is unknown are omitted.
+    pub(crate) fn slots<'a>(
+        &'a self,
+        actor: &'a Actor,
+        step: &'a StepFacts,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (Slot, &'a Limit)> {
+        let limits = self.covering(step);
+        limits.filter_map(move |(name, limit)| {
+            Some((self.slot(name, limit, actor, step, now).ok()?, limit))
+        })
+    }
+
+    /// The local time, if a policy on the step reads it.
+    pub(crate) fn time_for(&self, step: &StepFacts, now: Timestamp) -> Option<LocalTime> {
+        self.reads_time(step)
+            .then(|| window::local_time(&self.zone, now))
+    }
+
     /// The count in which a step stands, or what it counts by and is not known.
-    pub(crate) fn slot<'a>(
+    fn slot<'a>(
         &self,
         name: &str,
         limit: &'a Limit,
@@ -79,12 +87,12 @@ impl Engine {
         step: &StepFacts,
         now: Timestamp,
     ) -> Result<Slot, &'a str> {
-        let window = window::of(self.zone, limit.per, now);
+        let window = window::of(&self.zone, limit.per, now);
         let mut parts = vec!["limit".to_owned(), name.to_owned(), window.clone()];
         let mut exact_parts = parts.clone();
         for by in &limit.by {
             let value = self.value(by, actor, step).ok_or(by.as_str())?;
-            let is_exact = limit.exact_keys || [ACTOR, SKILL, CURRENCY].contains(&by.as_str());
+            let is_exact = limit.exact_keys || BUILT_IN_KEYS.contains(&by.as_str());
             let key = if is_exact {
                 value.clone()
             } else {
@@ -97,7 +105,7 @@ impl Engine {
         Ok(Slot {
             digest: digest(&parts),
             exact: (exact_parts != parts).then(|| digest(&exact_parts)),
-            per: limit.per,
+            name: name.to_owned(),
             window,
         })
     }

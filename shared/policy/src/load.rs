@@ -377,14 +377,12 @@ fn assemble(bundle: &Bundle, found: Read<'_>, schema: &Schema) -> Result<Engine,
     };
     let autonomous = slices(Question::RunAutonomous)?;
     let assisted = slices(Question::RunAssisted)?;
-    // A name that means nothing is a fault of the bundle, and does not get here.
-    let zone = bundle.time_zone.as_deref().and_then(window::zone);
     Ok(Engine {
         vocabulary: vocabulary.with_actions(actions),
         thresholds: bundle.thresholds.clone(),
         inputs: bundle.inputs.clone(),
         limits: bundle.limits.clone(),
-        zone: zone.unwrap_or_default(),
+        zone: window::zone_of(bundle),
         tells_time: found
             .iter()
             .any(|(_, reads)| reads.contains(&InputFact::Time)),

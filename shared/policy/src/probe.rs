@@ -45,6 +45,7 @@ pub(crate) fn probe(
 fn seen<'a>(bundle: &'a Bundle, newer: &Newer, full: bool) -> Seen<'a> {
     const STRING: &InputValue = &InputValue::String(String::new());
     const STANDING: &LimitStanding = &LimitStanding {
+        source: None,
         window: String::new(),
         tally: Tally {
             count: 1,
@@ -158,6 +159,7 @@ fn sample(
         steps: BTreeMap::new(),
     };
     let step = StepFacts {
+        other_payments: None,
         undoes: false,
         uses: pin.clone(),
         action: "probe".parse()?,

@@ -81,7 +81,7 @@ pub fn of_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
             RiskTier::High,
             "the amount that it declares cannot be read",
         ));
-    } else if flow::moves_money(step) && step.inputs_known && step.amount.is_none() {
+    } else if step.moves_money() && step.inputs_known && step.amount.is_none() {
         causes.push(Cause::new(
             RiskTier::High,
             "it moves an amount of money that is not stated",

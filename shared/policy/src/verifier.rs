@@ -4,12 +4,14 @@
 //! * [`executions`]: verdicts on plans and steps
 //! * `ledger`: the limits that they look at and take from
 //! * `forecast`: how the steps of one plan add up in those limits
+//! * `payments`: the money that the effects of one execution move together
 //! * `claims`: what a new skill may not take from others
 
 mod claims;
 pub mod executions;
-mod forecast;
-pub(crate) mod ledger;
+pub(crate) mod forecast;
+mod ledger;
+mod payments;
 
 use std::{
     collections::BTreeMap,
@@ -31,6 +33,7 @@ use domain::{
 };
 use skills::verify::{Request, Runtime, verify_on};
 
+pub use self::ledger::{Budgets, MissingBudgets};
 use crate::{ENGINE_VERSION, engine::Engine};
 
 /// The number of loaded bundles that are kept. In most installations this is enough for the active

@@ -1,7 +1,10 @@
 //! The events of an execution, derived from the state before them.
 
 use contracts::{event::Event, record::Recorded};
-use domain::execution::{Execution, planning};
+use domain::{
+    budget::Budget,
+    execution::{Execution, planning},
+};
 
 use crate::{
     derived::{Derived, Memory, first},
@@ -72,4 +75,14 @@ fn judged(
         let now = recorded.time();
         first(judge.execution_on_record(state, &recorded.event, catalogue, now))
     })
+}
+
+/// Derives the new total of a budget from the one before it.
+pub fn of_budget(state: &Budget, recorded: &Recorded) -> Derived {
+    let Event::BudgetUpdated(event) = &recorded.event else {
+        return Derived::nothing_decided();
+    };
+    state
+        .derive(event)
+        .map_or_else(Derived::nothing_decided, Derived::Decision)
 }

@@ -94,7 +94,7 @@ impl Memory<'_> {
 impl Candidates {
     fn add(&mut self, possible: Vec<Event>, recorded: &Recorded) {
         for event in possible {
-            let event = event.by_rules(recorded.event.rules());
+            let event = crate::prose::worded_as(event, &recorded.event);
             if event == recorded.event {
                 self.same = Some(event);
                 return;

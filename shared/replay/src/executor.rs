@@ -12,16 +12,14 @@ use contracts::{
     event::Event,
     events::executor::{StepAccepted, StepCompleted, StepFailed},
     ids::{EventId, Incarnation, StepId},
-    plan::PlanStep,
     record::Recorded,
 };
 use domain::{
     catalogue::{Builtin, Catalogue, EntryPoint, InstalledSkill},
     execution::{
-        Execution, Known, Run, Step, StepState,
+        EffectiveStep, Execution, Known, Run, Step, StepState,
         ending::{self, Failure, Outcome, Success},
         running::{self, Context},
-        steps,
     },
     schema,
 };
@@ -153,16 +151,15 @@ fn owners_of(state: &Execution) -> BTreeSet<Incarnation> {
 
 /// A step of the plan that runs, and the skill that it uses.
 struct Used<'a> {
-    run: &'a Run,
-    step: &'a PlanStep,
+    step: EffectiveStep<'a>,
     skill: &'a InstalledSkill,
 }
 
 fn used<'a>(state: &'a Execution, step: &StepId, catalogue: &'a Catalogue) -> Option<Used<'a>> {
-    let (known, run) = run(state)?;
-    let step = run.judged.compiled.plan.step(step)?;
-    let skill = catalogue.skill(&known.workspace, &step.uses)?;
-    Some(Used { run, step, skill })
+    let (known, _) = run(state)?;
+    let step = known.effective(step)?;
+    let skill = catalogue.skill(&known.workspace, &step.planned.uses)?;
+    Some(Used { step, skill })
 }
 
 impl Used<'_> {
@@ -189,7 +186,7 @@ pub fn completed(
     }
     if let Some(used) = used.as_ref().filter(|used| used.is(Builtin::Echo)) {
         // `echo` runs inside the executor, and returns its input.
-        let echoed = steps::inputs(used.run, used.step).unwrap_or(Value::Null);
+        let echoed = used.step.inputs().unwrap_or(Value::Null);
         return match end(state, event, &Outcome::completed(echoed), recorded) {
             Ok(event) => Derived::Decision(event),
             Err(refused) => refused_outcome(refused),
@@ -266,7 +263,7 @@ fn refused_outcome(refused: ending::Refused) -> Derived {
 /// Compares an output with its action. The executor rejects or flags an output that does not match
 /// the schema.
 fn misfit(used: &Used<'_>, output: &Value) -> Option<String> {
-    let action = used.skill.metadata.actions.get(&used.step.action)?;
+    let action = used.skill.metadata.actions.get(&used.step.planned.action)?;
     let said = match schema::faults(&action.output, output) {
         Ok(faults) if faults.is_empty() => return None,
         Ok(faults) => faults

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use contracts::subject::AggregateId;
 
 use crate::{
+    budgets::Citations,
     report::{
         Change, Difference, LISTED_MAX, NotRederived, Place, Report, Summary, Unfinished, What,
     },
@@ -15,6 +16,7 @@ use crate::{
 #[derive(Default)]
 pub struct Findings {
     pub summary: Summary,
+    pub citations: Citations,
     /// The number of the current message.
     number: u64,
     /// Differences in the order of the log. Several at one message are in the order in which they
@@ -104,7 +106,11 @@ impl Findings {
             differences.extend(found.map(|((number, _), difference)| (number, difference)));
             all.not_rederived.extend(walk.not_rederived);
             all.unfinished.extend(walk.unfinished);
+            all.citations.merge(walk.citations);
         }
+        let before = differences.len();
+        differences.extend(all.citations.differences());
+        all.summary.differences += (differences.len() - before) as u64;
         Report {
             summary: all.summary,
             decisions_rederived: check == Check::Everything,

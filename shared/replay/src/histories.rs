@@ -12,6 +12,7 @@ use contracts::{
     subject::{AggregateId, AggregateKind},
 };
 use domain::{
+    budget::Budget,
     execution::{Execution, Known, Stage, rules::Rules},
     hold::Holds,
     policy::Policy,
@@ -41,6 +42,7 @@ pub enum Fold {
     Policy(Policy),
     Hold(Holds),
     Schedule(Schedule),
+    Budget(Budget),
     /// Incidents and notices: nothing is derived from them.
     Unfolded,
     /// An execution that has ended permanently: only the collection of its result may follow.
@@ -118,6 +120,7 @@ impl Histories {
                 | Fold::Policy(_)
                 | Fold::Hold(_)
                 | Fold::Schedule(_)
+                | Fold::Budget(_)
                 | Fold::Unfolded
                 | Fold::Ended
                 | Fold::Broken(_) => None,
@@ -167,6 +170,7 @@ impl Fold {
             AggregateKind::Policy => Self::Policy(Policy::default()),
             AggregateKind::Hold => Self::Hold(Holds::default()),
             AggregateKind::Schedule => Self::Schedule(Schedule::default()),
+            AggregateKind::Budget => Self::Budget(Budget::default()),
             AggregateKind::Incident => Self::Unfolded,
         }
     }
@@ -185,6 +189,7 @@ impl Fold {
             Self::Policy(state) => Ok(Self::Policy(state.evolve(recorded))),
             Self::Hold(state) => Ok(Self::Hold(state.evolve(recorded))),
             Self::Schedule(state) => Ok(Self::Schedule(state.evolve(recorded))),
+            Self::Budget(state) => Ok(Self::Budget(state.evolve(recorded))),
             Self::Unfolded | Self::Ended | Self::Broken(_) => Ok(self),
         }
     }
@@ -204,6 +209,7 @@ impl Fold {
             | Self::Policy(_)
             | Self::Hold(_)
             | Self::Schedule(_)
+            | Self::Budget(_)
             | Self::Unfolded
             | Self::Ended
             | Self::Broken(_) => None,
@@ -221,7 +227,9 @@ fn nothing_follows(known: &Known) -> bool {
             ..
         } => {
             let mut steps = run.steps.values();
-            !stop.code.may_retry() && !steps.any(|step| step.attempts > 0 && step.may_succeed())
+            !stop.code.may_retry()
+                && run.unfinished_compensations().next().is_none()
+                && !steps.any(|step| step.attempts > 0 && step.may_succeed())
         }
         Stage::Received
         | Stage::AwaitingDraft { .. }

@@ -2,7 +2,7 @@
 //!
 //! Each event is derived from the fold of those before it, at its own time, on the catalogue that
 //! it names. Input from outside (a submit, a vote, a worker's result) is put to the same deciders
-//! again. Their results must equal the stored events byte for byte.
+//! again. Their results must equal the stored events byte for byte, apart from [`prose`].
 //!
 //! [`Check::ChainOnly`] makes no decision again. It checks that every event is there, holds the
 //! hash of the one before it, and is legal after it.
@@ -16,6 +16,7 @@
 //! * [`integrity`], [`diff`]: the headers and the payload of an event
 //! * [`blame`]: finds the changed event if two events do not agree
 //! * [`decisions`], [`executor`], [`requests`], [`installations`]: the deciders, by what they decide
+//! * [`budgets`]: compares the totals in verdicts with the events of their budgets
 //! * [`origin`]: who writes an event, and when it was asked for
 //! * [`past`], [`moment`], [`derived`]: the catalogue and the time of a decision, and its result
 //! * [`signed`]: compares the log with a signed checkpoint
@@ -32,6 +33,7 @@ use domain::evidence::checkpoint::Checkpoint;
 use policy::verifier::Judge;
 
 mod blame;
+mod budgets;
 mod decisions;
 mod derived;
 mod diff;
@@ -47,6 +49,7 @@ mod moment;
 mod origin;
 mod past;
 mod progress;
+mod prose;
 pub mod report;
 mod requests;
 mod selection;

@@ -64,6 +64,7 @@ pub fn asked_at(event: &Event) -> Option<Timestamp> {
         Event::HoldLifted(event) => event.lifted_at,
         Event::ScheduleCreated(event) => event.created_at,
         Event::ScheduleDisabled(event) => event.disabled_at,
+        Event::BudgetUpdated(event) => event.updated_at,
         Event::IncidentRaised(event) => event.raised_at,
         Event::IncidentResolved(event) => event.resolved_at,
         _ => return None,

@@ -35,10 +35,10 @@ pub struct Report {
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
     pub executions: u64,
-    /// Skills, policies, holds and incidents.
+    /// Skills, policies, holds, schedules, budgets and incidents.
     pub other_aggregates: u64,
     pub events: u64,
-    /// Decisions of planner, verifier and executor that came out byte for byte as recorded.
+    /// Decisions of planner, verifier and executor that came out as recorded, apart from their wording.
     pub decisions: u64,
     /// Inputs from outside: submits, votes, workers' results. Deciders that check an input have
     /// accepted it again.
@@ -138,6 +138,8 @@ pub enum What {
     Catalogue,
     /// The deciders come to another decision.
     Decision,
+    /// The total that a verdict used does not follow from the events of its budget.
+    Budget,
     /// The request from outside would be refused, or recorded differently.
     Request,
     /// The vote would be refused.
@@ -227,6 +229,7 @@ impl What {
             Self::Illegal => "illegal",
             Self::Catalogue => "catalogue",
             Self::Decision => "decision",
+            Self::Budget => "budget",
             Self::Request => "request",
             Self::Vote => "vote",
             Self::Outcome => "outcome",

@@ -131,7 +131,11 @@ fn corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalogue) ->
             reason: Some(&event.reason),
         };
         let inputs = [(event.step_id.clone(), event.inputs.clone())].into();
-        let changes = Changes { from: None, inputs };
+        // The request that follows may resume the rollback from this compensation.
+        let is_compensation =
+            !intake::retried_compensations(known, Some(&event.step_id)).is_empty();
+        let from = is_compensation.then(|| event.step_id.clone());
+        let changes = Changes { from, inputs };
         intake::retry_changed(known, &asked, &changes, catalogue, at)
     })
 }

@@ -40,6 +40,8 @@ impl Selection {
                     AggregateKind::Execution | AggregateKind::Incident => {
                         owner == workspace && aggregate.execution_id() == Some(*execution)
                     }
+                    // A budget is compared with all verdicts that cite it, or not at all.
+                    AggregateKind::Budget => false,
                     AggregateKind::Skill
                     | AggregateKind::Policy
                     | AggregateKind::Hold

@@ -30,6 +30,7 @@ use crate::{
     installations,
     moment::{Moment, Timeline},
     past::Past,
+    prose,
     report::{Place, What},
     selection::{Check, Selection},
 };
@@ -215,6 +216,7 @@ impl Walk {
         match aggregate.kind() {
             AggregateKind::Execution => summary.executions += 1,
             AggregateKind::Incident
+            | AggregateKind::Budget
             | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
@@ -278,8 +280,14 @@ impl Walk {
             | Fold::Policy(_)
             | Fold::Hold(_)
             | Fold::Schedule(_)
+            | Fold::Budget(_)
             | Fold::Unfolded
             | Fold::Ended => {}
+        }
+        if moment.is_some() && self.selection == Selection::All {
+            self.findings
+                .citations
+                .take(number, || found.place(), recorded);
         }
         let rules = rules_of(&recorded.event);
         match (moment, &rules) {
@@ -327,6 +335,7 @@ impl Walk {
             | Fold::Policy(_)
             | Fold::Hold(_)
             | Fold::Schedule(_)
+            | Fold::Budget(_)
             | Fold::Unfolded
             | Fold::Ended
             | Fold::Broken(_) => 0,
@@ -343,6 +352,7 @@ impl Walk {
             Fold::Policy(state) => installations::of_policy(state, recorded, memory),
             Fold::Hold(state) => installations::of_hold(state, recorded),
             Fold::Schedule(state) => installations::of_schedule(state, recorded),
+            Fold::Budget(state) => decisions::of_budget(state, recorded),
             Fold::Unfolded | Fold::Ended | Fold::Broken(_) => Derived::Taken,
         };
         match derived {
@@ -370,7 +380,7 @@ impl Walk {
     /// differ.
     fn is_same(&mut self, derived: Event, what: What, found: &Placed<'_>) -> bool {
         let recorded = &found.recorded.event;
-        let derived = &derived.by_rules(recorded.rules());
+        let derived = &prose::worded_as(derived, recorded);
         let same_bytes = derived
             .encode()
             .is_ok_and(|bytes| bytes.as_slice() == found.raw.payload.as_ref());

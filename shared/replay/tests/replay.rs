@@ -10,8 +10,12 @@
     reason = "a test fails by panicking"
 )]
 
+#[path = "replay/authors.rs"]
+mod authors;
 #[path = "replay/blaming.rs"]
 mod blaming;
+#[path = "replay/budgets.rs"]
+mod budgets;
 #[path = "replay/cases.rs"]
 mod cases;
 #[path = "replay/chain_only.rs"]
@@ -34,8 +38,12 @@ mod limits;
 mod plans;
 #[path = "replay/released.rs"]
 mod released;
+#[path = "replay/rollbacks.rs"]
+mod rollbacks;
 #[path = "replay/schedules.rs"]
 mod schedules;
+#[path = "replay/shop.rs"]
+mod shop;
 #[path = "replay/signed.rs"]
 mod signed;
 #[path = "replay/sources.rs"]

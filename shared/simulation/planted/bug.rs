@@ -71,18 +71,24 @@ pub enum Bug {
     EarlySignalLost,
     /// A step that a person has done again has another key (Plans).
     RedoneUnderOldKey,
-    /// A total is stored only if nobody has changed it since it was read (The log).
-    UnguardedTotal,
     /// Each item of a list has exactly one step (`schemas/plans.md`, Lists).
     ItemDoubled,
     /// The id of a scheduled execution follows from its schedule and its time (The loop, Schedules).
     ScheduledTwice,
     /// A deputy votes only within the period (States).
     DeputyAnyTime,
+    /// Nobody approves inputs that they wrote. Rules 2 had this fault.
+    CorrectorApproves,
+    /// A step that runs again counts again in its budgets. Rules 2 had this fault.
+    RepetitionIsFree,
+    /// The compensation of a corrected step requires approval. Rules 2 had this fault.
+    RefundsAsPlanned,
+    /// JSON numbers are divided as doubles. Rules 2 had this fault.
+    DividesAsIntegers,
 }
 
 impl Bug {
-    pub const ALL: [Self; 33] = [
+    pub const ALL: [Self; 36] = [
         Self::AckBeforeRest,
         Self::LostTimer,
         Self::ForeignWakeUp,
@@ -112,10 +118,13 @@ impl Bug {
         Self::UndoneUnasked,
         Self::EarlySignalLost,
         Self::RedoneUnderOldKey,
-        Self::UnguardedTotal,
         Self::ItemDoubled,
         Self::ScheduledTwice,
         Self::DeputyAnyTime,
+        Self::CorrectorApproves,
+        Self::RepetitionIsFree,
+        Self::RefundsAsPlanned,
+        Self::DividesAsIntegers,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -149,10 +158,13 @@ impl Bug {
             Self::UndoneUnasked => "undone-unasked",
             Self::EarlySignalLost => "early-signal-lost",
             Self::RedoneUnderOldKey => "redone-under-old-key",
-            Self::UnguardedTotal => "unguarded-total",
             Self::ItemDoubled => "item-doubled",
             Self::ScheduledTwice => "scheduled-twice",
             Self::DeputyAnyTime => "deputy-any-time",
+            Self::CorrectorApproves => "corrector-approves",
+            Self::RepetitionIsFree => "repetition-is-free",
+            Self::RefundsAsPlanned => "refunds-as-planned",
+            Self::DividesAsIntegers => "divides-as-integers",
         }
     }
 }

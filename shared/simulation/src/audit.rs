@@ -12,7 +12,6 @@
 //! * [`planning`], [`questions`], [`votes`], [`starts`], [`ends`], [`resolving`], [`ending`]: what each
 //!   event may follow
 //! * [`holds`]: holds at each position, and the steps that wait for them
-//! * [`limits`]: the steps that count in a limit over time
 //! * [`lists`]: the steps for the items of a list
 //! * [`schedules`]: the runs of each schedule
 //! * [`undoing`]: what a run takes back once it stops
@@ -29,7 +28,6 @@ mod ending;
 mod ends;
 mod execution;
 mod holds;
-mod limits;
 mod lists;
 mod planning;
 mod promise;

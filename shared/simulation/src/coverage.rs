@@ -9,7 +9,10 @@ use contracts::event::EventName;
 use domain::execution::{Execution, Known, Stage, StepState};
 use serde_json::{Value, json};
 
-use crate::script::{Action, Point};
+use crate::{
+    features::Feature,
+    script::{Action, Point},
+};
 
 #[derive(Debug, Clone, Default)]
 pub struct Coverage {
@@ -23,6 +26,8 @@ pub struct Coverage {
     pub deaths: BTreeMap<String, u64>,
     /// Ends of executions, by kind.
     pub ends: BTreeMap<String, u64>,
+    /// Executions, by each pair of features that they used.
+    pub pairs: BTreeMap<(Feature, Feature), u64>,
 }
 
 impl Coverage {
@@ -38,10 +43,18 @@ impl Coverage {
         merge(&mut self.moods, &other.moods);
         merge(&mut self.deaths, &other.deaths);
         merge(&mut self.ends, &other.ends);
+        merge(&mut self.pairs, &other.pairs);
     }
 }
 
 impl Coverage {
+    fn named_pairs(&self) -> BTreeMap<String, u64> {
+        let count = |pair| self.pairs.get(&pair).copied().unwrap_or(0);
+        let named = Feature::pairs()
+            .map(|(one, other)| (format!("{one:?} + {other:?}"), count((one, other))));
+        named.collect()
+    }
+
     pub fn to_json(&self) -> Value {
         let commands: Vec<Value> = self
             .commands
@@ -57,6 +70,7 @@ impl Coverage {
             "workers": self.moods,
             "deaths": self.deaths,
             "ends": self.ends,
+            "pairs": self.named_pairs(),
         })
     }
 }
@@ -82,6 +96,10 @@ impl fmt::Display for Coverage {
         table("actions", &self.actions)?;
         table("events", &self.events)?;
         table("ends of executions", &self.ends)?;
+        table(
+            "executions that used a pair of features",
+            &self.named_pairs(),
+        )?;
         table("what workers did", &self.moods)?;
         table("where processes died", &self.deaths)?;
         writeln!(
@@ -229,11 +247,10 @@ const COMMANDS: [&str; 14] = [
 ];
 
 /// Events that no service decides yet, or for which this world has no reason.
-const UNREACHABLE_EVENTS: [EventName; 5] = [
+const UNREACHABLE_EVENTS: [EventName; 4] = [
     EventName::NoticesSet,
     EventName::NoticeTestRequested,
     EventName::NoticesReported,
-    EventName::IncidentRaised,
     EventName::IncidentResolved,
 ];
 
@@ -256,6 +273,9 @@ impl Coverage {
             if never && !UNREACHABLE_EVENTS.contains(&event) {
                 holes.push(format!("`{event}` was never stored"));
             }
+        }
+        for (pair, _) in self.named_pairs().iter().filter(|(_, count)| **count == 0) {
+            holes.push(format!("no execution used {pair}"));
         }
         if !self.events.contains_key(TAKEOVER) {
             holes.push("no attempt was taken over".to_owned());

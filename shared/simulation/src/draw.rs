@@ -3,8 +3,9 @@
 //! * [`faults`]: faults, and changes by operators
 //! * [`seldom`]: holds, limits, and requests in states that hardly last
 //! * [`schedules`]: schedules, and what goes wrong when their times come
-//! * [`seldom`]: holds, and requests in states that hardly last
+//! * [`combined`]: executions that use many features at once
 
+mod combined;
 mod faults;
 mod schedules;
 mod seldom;
@@ -140,6 +141,10 @@ pub fn script(seed: u64) -> Script {
     let mut planned = Chance::at(seed, [place("schedules")]);
     if planned.percent(12) {
         actions.extend(scheduled(&mut planned));
+    }
+    let mut combining = Chance::at(seed, [place("combined")]);
+    if combining.percent(15) {
+        actions.extend(combined::combined(executions + 8, &mut combining));
     }
     actions.sort_by_key(|timed| timed.when);
     Script {

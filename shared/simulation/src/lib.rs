@@ -13,12 +13,15 @@
 //! * [`world`], [`processes`], [`people`], [`workers`], [`shop`]: the participants
 //! * [`wire`], [`sea`]: what happens to messages, to processes and to time
 //! * [`audit`], [`read_model`], [`seen`]: the rules that must hold, and what is seen of the world
+//! * [`oracle`]: the promises that must hold for effects; [`features`]: which of them met in one execution
 //! * [`run`], [`shrink`], [`coverage`], [`transcript`]: many worlds, and the reports on them
 
 pub mod audit;
 pub mod chance;
 pub mod coverage;
 pub mod draw;
+pub mod features;
+pub mod oracle;
 pub mod people;
 #[cfg(feature = "failpoints")]
 #[cfg(feature = "planted")]

@@ -1,9 +1,11 @@
 //! People who send requests to an intake, and the answers that they get.
 //!
 //! * [`holds`]: operators who hold work back
+//! * [`interventions`]: corrections and resolutions
 //! * [`schedules`]: people who have something asked for every minute
 
 pub mod holds;
+mod interventions;
 mod schedules;
 
 use std::sync::Arc;
@@ -19,6 +21,7 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::execution::{Block, Execution, Known};
+use domain::record::review::Review;
 use host::aggregate;
 use journal::memory::MemoryJournal;
 use serde::de::DeserializeOwned;
@@ -29,8 +32,9 @@ use tower::ServiceExt as _;
 use crate::{
     audit::Promise,
     coverage::phase,
+    oracle::{self, Oracle},
     processes::Processes,
-    script::{Control, Name, Person, Plan, Said, Shown, Skill, Submit, Told, Vote},
+    script::{Control, Name, Person, Plan, Shown, Skill, Submit, Told, Vote},
     seen::Seen,
     shop::{self, GATE, THE_SHOP},
 };
@@ -333,6 +337,13 @@ impl People {
                 body.insert("blockId".to_owned(), json!(opened.block_id));
             }
         }
+        if vote.approves {
+            let bound = block.as_ref().filter(|_| vote.shows != Shown::Nothing);
+            let shown = bound.and_then(|(_, block)| shown_inputs(&seen, block));
+            let step = step.to_owned();
+            self.seen
+                .oracle(|it| it.requesting(id, vote.by, oracle::Request::Approval { step, shown }));
+        }
         let answer = self
             .command(Some((vote.of, id)), vote.by, vote.via, operation, body)
             .await;
@@ -363,25 +374,6 @@ impl People {
         if answer.is_some_and(|answer| answer.status.is_success()) {
             self.seen.answered(&Promise::Cancelled { execution: id });
         }
-    }
-
-    /// An approver gives the step that waits for votes another text.
-    async fn correct(&self, name: Name, id: ExecutionId, via: u8) {
-        let Some((step, _)) = open_block(&self.state(id).await) else {
-            return;
-        };
-        let body = object(json!({
-            "executionId": id, "stepId": step, "inputs": { "text": "say it kindly" },
-            "reason": "it was rude",
-        }));
-        self.command(
-            Some((name, id)),
-            Person::Grace,
-            via,
-            "execution.correct",
-            body,
-        )
-        .await;
     }
 
     pub async fn tell(&self, name: Name, what: Told, via: u8) {
@@ -475,6 +467,8 @@ impl People {
             && let Some(steps) = state.known().and_then(Known::steps)
             && let Some(first) = steps.keys().next()
         {
+            self.seen
+                .oracle(|it| it.requesting(id, Person::Root, oracle::Request::Repetition));
             body.insert("from".to_owned(), json!(first));
             body.insert(
                 "confirm".to_owned(),
@@ -492,39 +486,6 @@ impl People {
                 Control::Retry | Control::Again => Promise::Retried { run },
                 Control::Abort => Promise::Cancelled { execution: id },
             });
-        }
-    }
-
-    /// Says what became of the first step that there is something to say of. If there is none, the
-    /// request is about the first step of the plan.
-    pub async fn resolve(&self, name: Name, by: Person, said: Said, via: u8) {
-        let Some(id) = self.seen.id(name) else { return };
-        let state = self.state(id).await;
-        let run = state.known().and_then(Known::run_id);
-        let Some(step) = to_resolve(&state) else {
-            return;
-        };
-        let (resolution, output) = match said {
-            Said::Done => ("done", Some(told_output())),
-            Said::Misfit => ("done", Some(json!({ "text": 7, "ref": 7 }))),
-            Said::NotDone => ("not_done", None),
-            Said::Again => ("retry", None),
-        };
-        let mut body = object(json!({
-            "executionId": id, "stepId": step, "resolution": resolution, "reason": "I have looked",
-        }));
-        if let Some(run) = run {
-            body.insert("runId".to_owned(), json!(run));
-        }
-        if let Some(output) = output {
-            body.insert("output".to_owned(), output);
-        }
-        let operation = "execution.resolve";
-        let answer = self
-            .command(Some((name, id)), by, via, operation, body)
-            .await;
-        if let Some(run) = run.filter(|_| answer.is_some_and(|it| it.status.is_success())) {
-            self.seen.answered(&Promise::Resolved { run, step });
         }
     }
 
@@ -568,6 +529,7 @@ impl People {
     }
 
     pub async fn activate(&self, bundle: crate::script::Bundle, via: u8) {
+        self.seen.oracle(|it| it.activating(bundle));
         let body = object(json!({ "bundle": THE_SHOP.bundle(bundle) }));
         let answer = self
             .command(None, Person::Root, via, "policy.activate", body)
@@ -575,6 +537,7 @@ impl People {
         if let Some(hash) = answer.and_then(|answer| answer.says("hash")) {
             let workspace = THE_SHOP.workspace.clone();
             self.seen.answered(&Promise::Activated { workspace, hash });
+            self.seen.oracle(Oracle::activated);
         }
     }
 
@@ -620,24 +583,9 @@ fn skill_version(manifest: &Value) -> Map<String, Value> {
     object(json!({ "skillKey": part("/skill/key"), "version": part("/skill/version") }))
 }
 
-/// An output that every action of the world can have.
-fn told_output() -> Value {
-    json!({
-        "text": "as a person says", "ref": "found", "paid": { "minor": 4200, "currency": "EUR" },
-    })
-}
-
-fn to_resolve(state: &Execution) -> Option<StepId> {
-    let known = state.known()?;
-    let mut steps = known.steps().into_iter().flatten();
-    let failed = steps.find(|(_, step)| step.may_be_resolved());
-    let first = || known.compiled()?.plan.steps.first().map(|step| &step.id);
-    let nothing = || "note".parse().ok();
-    failed
-        .map(|(id, _)| id)
-        .or_else(first)
-        .cloned()
-        .or_else(nothing)
+/// The inputs that the list of approvals shows.
+fn shown_inputs(state: &Execution, block: &Block) -> Option<Value> {
+    Review::of(state.known()?, block)?.inputs
 }
 
 /// The first block that waits for votes.

@@ -43,8 +43,11 @@ pub const HUNTS: [Hunt; Bug::ALL.len()] = [
     hunt(Bug::UndoneUnasked, 2000),
     hunt(Bug::EarlySignalLost, 1500),
     hunt(Bug::RedoneUnderOldKey, 2500),
-    hunt(Bug::UnguardedTotal, 600),
     hunt(Bug::ItemDoubled, 200),
     hunt(Bug::ScheduledTwice, 3000),
     hunt(Bug::DeputyAnyTime, 1500),
+    hunt(Bug::CorrectorApproves, 1500),
+    hunt(Bug::RepetitionIsFree, 1500),
+    hunt(Bug::RefundsAsPlanned, 1500),
+    hunt(Bug::DividesAsIntegers, 1500),
 ];

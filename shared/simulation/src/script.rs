@@ -314,6 +314,8 @@ pub enum Person {
     Bot,
     /// A worker, which reports what it has done.
     Walt,
+    /// Places holds on all workspaces.
+    Olga,
 }
 
 /// The work that an intent asks for.
@@ -357,6 +359,10 @@ pub enum Plan {
     Undo,
     /// A step that waits for a message from outside, and one that uses it.
     Gate,
+    /// A charge that needs approval, and is refunded when a later step fails.
+    Saga,
+    /// A payment that is never compensated, and a step that depends on an error rate.
+    Payout,
 }
 
 /// What an execution is told.
@@ -383,6 +389,10 @@ pub enum Bundle {
     Limited,
     /// Lets Grace vote for a period, and Heidi once half of the time for votes has passed.
     Deputies,
+    /// Limits the sum of the payments of a day.
+    Budgeted,
+    /// Has that limit, and the approvers of `Deputies`.
+    BudgetedDeputies,
     /// A bundle that does not validate.
     Broken,
 }
@@ -407,6 +417,8 @@ pub enum Covered {
     Publisher,
     /// What Ada asks for.
     Ada,
+    /// Everything in all workspaces.
+    Everywhere,
 }
 
 impl Action {
@@ -486,6 +498,12 @@ impl Action {
             | Self::Reconnect
             | Self::Jump { .. } => false,
         }
+    }
+}
+
+impl Bundle {
+    pub const fn has_payment_budget(self) -> bool {
+        matches!(self, Self::Budgeted | Self::BudgetedDeputies)
     }
 }
 

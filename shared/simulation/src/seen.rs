@@ -25,6 +25,8 @@ use tokio::sync::Notify;
 use crate::{
     audit::{Auditor, Dispatch, Pauses, Promise, Rule, Violation},
     coverage::{Coverage, TAKEOVER, count},
+    features::Used,
+    oracle::{Effect, Oracle},
     script::{Action, Instance, Name, Person, Point},
     sea::Sea,
     shop::THE_SHOP,
@@ -34,6 +36,8 @@ use crate::{
 /// The time after which a schedule does not make up for every run: it runs every minute, and makes up for ten
 /// at most.
 const MISSED_AFTER_MS: u64 = 9 * 60_000;
+/// A time by which no clock has left the day on which the world began.
+const SAME_DAY_MS: u64 = 4 * 60 * 60_000;
 
 pub struct Seen {
     sea: Arc<Sea>,
@@ -47,6 +51,8 @@ pub struct Seen {
 
 struct Books {
     auditor: Auditor,
+    oracle: Oracle,
+    features: Used,
     /// The first violation that was found outside the auditor.
     violation: Option<Violation>,
     coverage: Coverage,
@@ -87,6 +93,8 @@ impl Seen {
             sea,
             books: Mutex::new(Books {
                 auditor,
+                oracle: Oracle::default(),
+                features: Used::default(),
                 violation: None,
                 coverage: Coverage::default(),
                 transcript: Vec::new(),
@@ -141,6 +149,7 @@ impl Seen {
             }
         };
         books.auditor.stored(at, entry.position, recorded);
+        books.features.take(recorded);
         if let Some(id) = recorded.subject.aggregate.execution_id() {
             books.happened.insert((id, recorded.event.name()));
             self.happened.notify_waiters();
@@ -187,6 +196,22 @@ impl Seen {
             .effect(at, key, attempt, execution, step);
     }
 
+    /// Informs the oracle of what a person does.
+    pub fn oracle(&self, inform: impl FnOnce(&mut Oracle)) {
+        inform(&mut self.books().oracle);
+    }
+
+    /// Checks an effect against the promises of the product.
+    pub fn performed(&self, effect: &Effect) {
+        let mut books = self.books();
+        if self.sea.elapsed_ms() > SAME_DAY_MS {
+            books.oracle.leave_window();
+        }
+        if let Err((rule, detail)) = books.oracle.effect(effect) {
+            books.found(rule, Some(effect.execution), detail, self.sea.now());
+        }
+    }
+
     pub fn in_progress(&self, key: &Digest, attempt: u32) {
         let at = self.sea.now();
         self.books().auditor.in_progress(at, *key, attempt);
@@ -216,6 +241,9 @@ impl Seen {
             self.tell(|| transcript::action(action));
         }
         let at = self.sea.now();
+        if matches!(action, Action::StepClock { ms, .. } if ms.unsigned_abs() > SAME_DAY_MS / 8) {
+            self.oracle(Oracle::leave_window);
+        }
         let auditor = &mut self.books().auditor;
         if matches!(action, Action::StepClock { .. }) {
             auditor.clock_stepped();
@@ -256,6 +284,9 @@ impl Seen {
         let id = key
             .as_deref()
             .map(|key| keyed_id(&THE_SHOP.workspace, Door::Http, by.as_str(), key));
+        if let Some(id) = id {
+            self.oracle(|it| it.submitting(id, by));
+        }
         let order = Order {
             by,
             body,
@@ -383,6 +414,9 @@ impl Seen {
 
     pub fn take(&self) -> (Option<Violation>, Coverage, Vec<String>) {
         let mut books = self.books();
+        for pair in std::mem::take(&mut books.features).pairs() {
+            *books.coverage.pairs.entry(pair).or_default() += 1;
+        }
         let violation = books
             .auditor
             .violation()

@@ -1,6 +1,8 @@
 //! The simulated workspace: people with credentials, policy bundles, signed skills, and the plans
 //! that are asked for.
 
+pub mod payments;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::LazyLock,
@@ -157,12 +159,13 @@ fn credential(person: Person) -> Credential {
             ],
         ),
         Person::Bot => (ActorType::Agent, &["intent.submit", "execution.start"]),
+        Person::Olga => (ActorType::User, &["hold.set"]),
         Person::Walt => (ActorType::Service, &["step.report"]),
     };
     Credential {
         id: principal(person),
         kind,
-        workspace: "sim".parse().expect("a workspace's id"),
+        workspace: workspace_of(person),
         roles: BTreeSet::new(),
         grants: grants.iter().map(ToString::to_string).collect(),
         token_hash: token_hash(&token_of(person)),
@@ -178,11 +181,18 @@ pub fn principal(person: Person) -> PrincipalId {
     person.as_str().parse().expect("a principal's id")
 }
 
+pub fn workspace_of(person: Person) -> WorkspaceId {
+    match (person, "sim".parse()) {
+        (Person::Olga, _) | (_, Err(_)) => WorkspaceId::global(),
+        (_, Ok(own)) => own,
+    }
+}
+
 /// What a hold covers, as a request names it.
 #[expect(clippy::expect_used, reason = "fixed values")]
 pub fn scope(what: Covered) -> HoldScope {
     let scope = match what {
-        Covered::All => "all",
+        Covered::All | Covered::Everywhere => "all",
         Covered::Shop => "skill:shop",
         Covered::Publisher => "publisher:acme",
         Covered::Ada => "actor:ada",
@@ -202,8 +212,12 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
         );
         let text = match kind {
             Bundle::Strict => text.replace("@approvers(", "@quorum(\"2\")\n@approvers("),
-            Bundle::Deputies => text.replace("@approvers(\"grant:execution.approve\")", DEPUTIES),
-            Bundle::Base | Bundle::Closed | Bundle::Limited | Bundle::Broken => text,
+            Bundle::Deputies | Bundle::BudgetedDeputies => {
+                text.replace("@approvers(\"grant:execution.approve\")", DEPUTIES)
+            }
+            Bundle::Base | Bundle::Closed | Bundle::Limited | Bundle::Budgeted | Bundle::Broken => {
+                text
+            }
         };
         (name, text)
     });
@@ -224,6 +238,10 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
                 exact_keys: false,
             };
             limits.insert("notes".to_owned(), limit);
+        }
+        Bundle::Budgeted | Bundle::BudgetedDeputies => {
+            policies.insert("payments.cedar".to_owned(), payments::policies());
+            limits.insert("payments".to_owned(), payments::limit());
         }
         Bundle::Broken => {
             policies.insert("broken.cedar".to_owned(), "permit (".to_owned());
@@ -323,6 +341,8 @@ fn manifest(kind: Skill) -> Result<SkillManifest, Box<dyn std::error::Error>> {
                     "note": action(&text, &done, "write", "low"),
                     "change": change,
                     "pay": pay,
+                    "refund": pay,
+                    "measure": action(&text, &json!({ "type": "object", "required": ["errors", "total"] }), "read", "low"),
                     "erase": action(&text, &done, "irreversible", "high"),
                 },
                 "playbooks": {
@@ -525,6 +545,8 @@ pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
             .collect(),
         Plan::Choice => choice(step),
         Plan::Undo => undone(salt),
+        Plan::Saga => payments::saga(salt),
+        Plan::Payout => payments::payout(salt),
         Plan::Gate => vec![
             json!({ "id": "gate", "uses": "core.signal/wait", "with": { "name": GATE, "withinMs": 7000 } }),
             json!({ "id": "note", "uses": "shop/note", "with": { "text": { "$text": "door {{/steps/gate/output/data/door|?}}" } } }),

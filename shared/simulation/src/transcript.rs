@@ -223,6 +223,7 @@ fn said(event: &Event) -> String {
         Event::ScheduleDisabled(e) => {
             format!("{} disables the schedule {}", who(&e.by), e.schedule_id)
         }
+        Event::BudgetUpdated(it) => format!("`{}` counts {}", it.name, it.reserved.count),
         Event::IncidentRaised(e) => format!("{} reports {}: {}", e.service, e.code, e.cause),
         Event::IncidentResolved(e) => format!("{} has resolved {}", who(&e.by), e.code),
     }

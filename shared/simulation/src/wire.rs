@@ -35,7 +35,6 @@ use journal::{
     memory::MemoryJournal,
     object::ObjectError,
     request::{Reply, Request, RequestError, Requests},
-    spent::{SpendError, Spending, SpentTotals},
     stored::Entry,
     tail::{Scope, Tail, TailError},
     timer::Timer,
@@ -559,42 +558,6 @@ impl Journal for Wire {
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
         self.line.out(Call::Other).await;
         self.memory.get_object(digest).await
-    }
-
-    async fn spent(
-        &self,
-        workspace: &WorkspaceId,
-        counts: &[Digest],
-        read: Read,
-    ) -> Result<SpentTotals, Unavailable> {
-        let number = self.line.out(Call::Other).await;
-        self.line.reached("read how much of a limit is taken")?;
-        let spent = self.memory.spent(workspace, counts, read).await;
-        self.line.back(Call::Other, number).await;
-        spent
-    }
-
-    /// The process may die right before or after this, and the answer may be lost, as with an event.
-    async fn spend(&self, workspace: &WorkspaceId, spending: &Spending) -> Result<u64, SpendError> {
-        let number = self.line.out(Call::Append).await;
-        let doing = "store how much of a limit is taken";
-        self.line.reached(doing)?;
-        if self.line.sea.is_full() {
-            self.line.back(Call::Other, number).await;
-            let full = Unavailable::new(doing, "there is no room");
-            return Err(full.refused(true).into());
-        }
-        let spent = self.memory.spend(workspace, spending).await;
-        let call = if spent.is_ok() {
-            Call::Append
-        } else {
-            Call::Other
-        };
-        self.line.back(call, number).await;
-        if spent.is_ok() && self.line.loses_answer() {
-            return Err(Unavailable::new(doing, "there was no answer").into());
-        }
-        spent
     }
 
     async fn request(&self, mut request: Request) -> Result<Reply, RequestError> {

@@ -22,10 +22,11 @@ use tokio::time::{Duration, sleep};
 use crate::{
     audit::Dispatch,
     chance::{Chance, place},
+    oracle::Effect,
     people::{People, Report},
     script::{Script, Workers},
     seen::Seen,
-    shop::{LATER, MAIL, SHOP},
+    shop::{LATER, MAIL, SHOP, payments::SHIP},
     wire::Sent,
 };
 
@@ -309,6 +310,18 @@ impl Worker {
             &asked.step_id,
         );
         let output = output(asked);
+        self.seen.performed(&Effect {
+            execution: asked.execution_id,
+            step: asked.step_id.to_string(),
+            key: asked.idempotency_key,
+            action: asked.action.to_string(),
+            inputs: asked.inputs.clone(),
+            output: output.clone(),
+            is_reported: !matches!(
+                self.mood(asked),
+                Mood::DoesInSilence | Mood::Garbles | Mood::Misfits
+            ),
+        });
         if self.remembers {
             let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
             known.insert(asked.idempotency_key, KeyState::Done(output.clone()));
@@ -322,6 +335,9 @@ impl Worker {
     }
 
     fn mood(&self, asked: &CallRequest) -> Mood {
+        if asked.step_id.as_str() == SHIP && asked.attempt < 3 {
+            return Mood::FailsForGood;
+        }
         if !self.moody {
             return if asked.step_id.as_str() == LATER {
                 Mood::Accepts(5000)
@@ -335,6 +351,9 @@ impl Worker {
         let mut chance = Chance::at(self.seed, [place("mood"), what, u64::from(asked.attempt)]);
         if asked.step_id.as_str() == "flaky" && chance.percent(50) {
             return Mood::FailsForNow;
+        }
+        if asked.step_id.as_str() == "charge" && chance.percent(20) {
+            return Mood::DoesInSilence;
         }
         if asked.step_id.as_str() == LATER {
             return match chance.below(10) {
@@ -380,6 +399,14 @@ fn output(asked: &CallRequest) -> Value {
                 _ => 80_000,
             };
             json!({ "text": text, "paid": { "minor": minor, "currency": "EUR" } })
+        }
+        "measure" => {
+            let errors = if place(&asked.inputs.to_string()).is_multiple_of(2) {
+                30.0
+            } else {
+                2.0
+            };
+            json!({ "errors": errors, "total": 100.0 })
         }
         _ => json!({ "ref": format!("{}-{}", asked.step_id, asked.attempt) }),
     }

@@ -25,8 +25,8 @@ use crate::{
     people::{People, holds::awaited_hold, open_block},
     processes::Processes,
     script::{
-        Action, Again, Bundle, Control, Ending, Name, Person, Script, Shown, Skill, Timed, Vote,
-        When, Wire, Workers,
+        Action, Again, Bundle, Control, Covered, Ending, Name, Person, Script, Shown, Skill, Timed,
+        Vote, When, Wire, Workers,
     },
     sea::{BEGINNING, Sea},
     seen::Seen,
@@ -411,8 +411,8 @@ impl World {
         let people = &self.people;
         let state = people.state(id).await;
         // Even silent people lift holds and resume what they paused, because nothing else ends that.
-        if let Some(scope) = awaited_hold(&state)
-            && people.lift(&scope, 2).await
+        if let Some((scope, everywhere)) = awaited_hold(&state)
+            && people.lift(&scope, everywhere, 2).await
         {
             return true;
         }
@@ -483,10 +483,11 @@ impl World {
 /// A person who has not yet voted on the open block.
 fn voters(state: &Execution) -> Option<Person> {
     let (_, block) = open_block(state)?;
+    let excluded = domain::record::approval(state.known()?, &block).excluded;
+    let voters = block.votes.keys().chain(excluded.iter().flatten());
     [Person::Grace, Person::Heidi].into_iter().find(|person| {
-        !block
-            .votes
-            .keys()
+        !voters
+            .clone()
             .any(|voter| voter.as_str() == person.as_str())
     })
 }
@@ -513,7 +514,9 @@ async fn ask(people: &People, action: Action) {
         Action::Disable { skill, via } => people.disable(skill, via).await,
         Action::Hold { what, via } => people.hold(what, via).await,
         Action::Lift { what, via } => {
-            people.lift(&shop::scope(what), via).await;
+            people
+                .lift(&shop::scope(what), what == Covered::Everywhere, via)
+                .await;
         }
         Action::Schedule { plan, skips, via } => people.schedule(plan, skips, via).await,
         Action::Unschedule { via } => people.unschedule(via).await,

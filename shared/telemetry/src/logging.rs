@@ -87,7 +87,8 @@ pub fn about(aggregate: &AggregateId, traceparent: Option<&str>) -> Span {
         AggregateKind::Execution | AggregateKind::Incident => {
             error_span!("on", execution = aggregate.id(), trace)
         }
-        AggregateKind::Skill
+        AggregateKind::Budget
+        | AggregateKind::Skill
         | AggregateKind::Policy
         | AggregateKind::Hold
         | AggregateKind::Schedule => error_span!("on", %aggregate, trace),

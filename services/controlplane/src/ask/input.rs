@@ -1,5 +1,5 @@
-//! JSON that people pass to a command: a file as an editor or a chat saved it, standard input, or
-//! the text itself. All errors in it are reported at once, each with its line.
+//! A document that users pass to a command: a JSON or YAML file, standard input, or inline JSON. All its errors
+//! are reported at once.
 
 use std::{
     fs,
@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use contracts::canonical::reading::{Reader, places, text};
+use contracts::canonical::reading::{Reader, file, places, text};
 use edge::http::input::fitting;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -18,14 +18,13 @@ use crate::failure::Failure;
 pub struct InputText {
     name: String,
     text: String,
+    /// True if `text` was converted from YAML, so that its line numbers are not those of the file.
+    is_converted: bool,
 }
 
 impl InputText {
     pub fn file(path: &Path) -> Result<Self, Failure> {
-        let name = path.display().to_string();
-        let bytes = fs::read(path)
-            .map_err(|error| Failure::Usage(format!("cannot read `{name}`: {error}")))?;
-        Self::decoded(name, &bytes)
+        Self::decoded(path.display().to_string(), &read(path)?)
     }
 
     /// Reads a file, standard input (`-`), or the JSON itself, which error messages call `name`.
@@ -34,6 +33,7 @@ impl InputText {
             return Ok(Self {
                 name: name.to_owned(),
                 text: given.to_owned(),
+                is_converted: false,
             });
         }
         if given != "-" {
@@ -47,18 +47,14 @@ impl InputText {
     }
 
     fn decoded(name: String, bytes: &[u8]) -> Result<Self, Failure> {
-        match text::decoded(bytes) {
-            Ok(text) => Ok(Self {
-                text: text.into_owned(),
+        match file::decode(bytes, Path::new(&name)) {
+            Ok(file::Document { json, is_converted }) => Ok(Self {
                 name,
+                text: json,
+                is_converted,
             }),
-            Err(error) => Err(Failure::Usage(format!("`{name}` is no text: {error}"))),
+            Err(error) => Err(Failure::Usage(format!("cannot read `{name}`: {error}"))),
         }
-    }
-
-    /// The text with Unix line endings, so that a bundle is the same wherever it was saved.
-    pub fn into_lines(self) -> String {
-        self.text.replace("\r\n", "\n")
     }
 
     pub fn object(&self) -> Result<Map<String, Value>, Failure> {
@@ -84,8 +80,9 @@ impl InputText {
         })?;
         fitting(schema, &value).map_err(|findings| {
             let faults = findings.iter().map(|found| {
-                let line = places::line(&self.text, &found.path);
-                format!("line {line}, `{}`: {}", found.path, found.message)
+                let line = (!self.is_converted).then(|| places::line(&self.text, &found.path));
+                let line = line.map(|it| format!("line {it}, ")).unwrap_or_default();
+                format!("{line}`{}`: {}", found.path, found.message)
             });
             let faults: Vec<_> = faults.collect();
             Failure::Usage(format!(
@@ -105,4 +102,20 @@ impl InputText {
             .value(self.text.as_bytes())
             .map_err(|error| Failure::Usage(format!("`{}` is not read\n{error}", self.name)))
     }
+}
+
+/// Reads plain text with Unix line endings, so that a bundle is the same wherever it was saved.
+pub fn lines(path: &Path) -> Result<String, Failure> {
+    match text::decoded(&read(path)?) {
+        Ok(text) => Ok(text.replace("\r\n", "\n")),
+        Err(error) => Err(Failure::Usage(format!(
+            "cannot read `{}`: {error}",
+            path.display()
+        ))),
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, Failure> {
+    fs::read(path)
+        .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", path.display())))
 }

@@ -20,7 +20,7 @@ use replay::{
     report::Place,
 };
 
-use crate::{ask::input::InputText, failure::Failure};
+use crate::failure::Failure;
 
 /// An event of the evidence.
 pub struct Evident {
@@ -32,7 +32,7 @@ pub struct Evident {
 
 /// Reads the evidence from a file, whatever encoding and line endings it was saved with.
 pub fn read(path: &Path) -> Result<GetOutput, Failure> {
-    let text = InputText::file(path)?.into_lines();
+    let text = crate::ask::input::lines(path)?;
     serde_json::from_str(&text).map_err(|error| {
         let (file, is_cut) = (path.display(), error.is_eof());
         let why = if is_cut {

@@ -4,6 +4,7 @@ use contracts::{
     events::intake::Resolution,
     ids::{ExecutionId, StepId},
     operations::execution::{ResolveInput, ResolveOutput},
+    plan::Status,
     registry::OperationName,
 };
 
@@ -19,7 +20,7 @@ pub struct Args {
     #[command(flatten)]
     what: What,
     /// With `--done`, the step's output: a file, `-` for standard input, or JSON. It must match the action's
-    /// output schema. It is optional if no other step has a binding or a condition
+    /// output schema. It is optional if no other step reads it or has a condition
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
     output: Option<String>,
     /// How you know, for the record
@@ -30,7 +31,7 @@ pub struct Args {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 struct What {
-    /// Its effect happened: go on without calling the worker again
+    /// Its effect happened: continue without calling the worker again
     #[arg(long)]
     done: bool,
     /// Its effect did not happen and the tool has stopped: run it again, unless an agent has received a definite failure
@@ -75,7 +76,9 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     screen.answer(&output, || {
         let status = screen.state(output.status.as_str());
         match (&output.run_id, output.unresolved.as_deref()) {
-            (Some(run), _) => format!("recorded  the execution resumes as run {run}  {status}"),
+            (Some(run), _) => format!("recorded  the execution continues as run {run}  {status}"),
+            (None, None) if output.status == Status::Stopping => "recorded  the rollback continues".to_owned(),
+            (None, None) if output.status != Status::Failed => format!("recorded  the execution resumes  {status}"),
             (None, None) => {
                 format!("recorded  the execution stays {status}: `execution explain` shows whether `execution retry` can resume it")
             }

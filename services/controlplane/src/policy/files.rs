@@ -2,9 +2,10 @@
 
 use std::{
     collections::BTreeMap,
+    ffi::OsStr,
     fs,
     io::Write as _,
-    path::{Path, PathBuf},
+    path::{Component, Path, PathBuf},
 };
 
 use contracts::{
@@ -15,7 +16,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    ask::input::InputText,
+    ask::input::{self, InputText},
     failure::Failure,
     screen::{count, plain, quoted},
     session::Global,
@@ -24,6 +25,10 @@ use crate::{
 /// The file in a bundle's directory that holds everything except Cedar.
 const SETTINGS_FILE: &str = "bundle.json";
 
+/// The names under which [`read`] accepts it.
+const SETTINGS_FILES: [&str; 3] = [SETTINGS_FILE, "bundle.yaml", "bundle.yml"];
+/// The deepest subdirectory that is read. It also ends a cycle of symbolic links.
+const DEPTH_MAX: usize = 8;
 const POLICY_EXTENSION: &str = "cedar";
 
 /// Writes a bundle into a directory. [`read`] makes the same bundle from it.
@@ -70,22 +75,37 @@ fn other_file(directory: &Path) -> Option<PathBuf> {
     let mut files = files.map(|file| file.path());
     files.find(|file| {
         let name = file.file_name().map(Path::new);
-        name.is_some_and(|name| is_policy_file(name) || name == Path::new(SETTINGS_FILE))
+        name.is_some_and(|name| {
+            is_policy_file(name) || SETTINGS_FILES.iter().any(|it| name == Path::new(it))
+        })
     })
 }
 
 /// Checks the name of a policy, which may come from elsewhere. Its file must stay in the directory,
 /// and [`read`] must find it again.
 fn is_policy_file(path: &Path) -> bool {
-    path.file_name() == Some(path.as_os_str())
-        && path.extension().is_some_and(|it| it == POLICY_EXTENSION)
+    let mut directories = path.parent().into_iter().flat_map(Path::components);
+    let is_inside = directories.all(|it| matches!(it, Component::Normal(name) if !is_hidden(name)));
+    is_inside && path.components().count() <= DEPTH_MAX + 1 && is_cedar(path)
+}
+
+fn is_cedar(path: &Path) -> bool {
+    path.extension()
+        .is_some_and(|it| it.eq_ignore_ascii_case(POLICY_EXTENSION))
+}
+
+/// Version control, editors and Kubernetes keep copies of files under such names.
+fn is_hidden(name: &OsStr) -> bool {
+    name.as_encoded_bytes().starts_with(b".")
 }
 
 fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
     fs::create_dir_all(directory)?;
     // If two names are the same file, the second is refused.
     let write = |name: &str, text: &str| {
-        fs::File::create_new(directory.join(name))?.write_all(text.as_bytes())
+        let file = directory.join(name);
+        fs::create_dir_all(file.parent().unwrap_or(directory))?;
+        fs::File::create_new(file)?.write_all(text.as_bytes())
     };
     for (name, text) in &bundle.policies {
         write(name, text)?;
@@ -131,17 +151,23 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
     if !path.is_dir() {
         return InputText::file(path)?.document(&Bundle::schema());
     }
-    let unreadable = |error| {
-        Failure::Usage(format!(
-            "cannot read the directory `{}`: {error}",
-            path.display()
-        ))
-    };
-    let settings_file = path.join(SETTINGS_FILE);
-    let mut bundle = if settings_file.exists() {
-        InputText::file(&settings_file)?.document(&Bundle::schema())?
-    } else {
-        Bundle::default()
+    let found = SETTINGS_FILES.iter().map(|name| path.join(name));
+    let (settings_file, mut bundle) = match found
+        .filter(|it| it.exists())
+        .collect::<Vec<_>>()
+        .as_slice()
+    {
+        [] => (path.join(SETTINGS_FILE), Bundle::default()),
+        [file] => (
+            file.clone(),
+            InputText::file(file)?.document(&Bundle::schema())?,
+        ),
+        [one, other, ..] => {
+            let (one, other) = (one.display(), other.display());
+            return Err(Failure::Usage(format!(
+                "both `{one}` and `{other}` exist: keep one of them"
+            )));
+        }
     };
     if !bundle.policies.is_empty() {
         return Err(Failure::Usage(format!(
@@ -150,20 +176,48 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
             settings_file.display()
         )));
     }
-    for entry in fs::read_dir(path).map_err(unreadable)? {
-        let file = entry.map_err(unreadable)?.path();
-        if file
-            .extension()
-            .is_some_and(|extension| extension == POLICY_EXTENSION)
-        {
-            let name = file
-                .file_name()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into_owned();
-            let text = InputText::file(&file)?.into_lines();
-            bundle.policies.insert(name, text);
+    read_policies(path, &[], &mut bundle.policies)?;
+    Ok(bundle)
+}
+
+/// Reads the policies in a directory and its subdirectories. Each is named by its path within the bundle.
+fn read_policies(
+    directory: &Path,
+    parents: &[String],
+    policies: &mut BTreeMap<String, String>,
+) -> Result<(), Failure> {
+    let shown = directory.display();
+    let unreadable =
+        |error| Failure::Usage(format!("cannot read the directory `{shown}`: {error}"));
+    if parents.len() > DEPTH_MAX {
+        return Err(Failure::Usage(format!(
+            "`{shown}` is more than {DEPTH_MAX} directories deep: move its policies up, or remove a link to itself"
+        )));
+    }
+    for entry in fs::read_dir(directory).map_err(unreadable)? {
+        let entry = entry.map_err(unreadable)?;
+        let (file, name) = (
+            entry.path(),
+            entry.file_name().to_string_lossy().into_owned(),
+        );
+        let is_settings = SETTINGS_FILES
+            .iter()
+            .any(|it| it.eq_ignore_ascii_case(&name));
+        let is_read =
+            parents.is_empty() && SETTINGS_FILES.iter().any(|it| directory.join(it).exists());
+        let parts = [parents, &[name]].concat();
+        if file.is_dir() {
+            if !is_hidden(&entry.file_name()) {
+                read_policies(&file, &parts, policies)?;
+            }
+        } else if is_cedar(&file) {
+            policies.insert(parts.join("/"), input::lines(&file)?);
+        } else if is_settings && !is_read {
+            return Err(Failure::Usage(format!(
+                "`{}` would be ignored: a bundle has one `{SETTINGS_FILE}`, in its top directory",
+                file.display()
+            )));
         }
     }
-    Ok(bundle)
+    Ok(())
 }

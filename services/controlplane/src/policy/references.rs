@@ -1,15 +1,48 @@
-//! Finds skills and actions that a policy or limit names and that are not installed. Such a rule has no effect.
+//! Finds rules that can never match: they name a skill or action that is not installed, or read an input that
+//! their actions do not expose.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
-use contracts::{bundle::Bundle, operations::action::ActionSummary};
+use contracts::{bundle::Bundle, operations::action::ActionSummary, wording::slips};
 use domain::skill::part_number;
+use policy::{engine::Engine, limits::BUILT_IN_KEYS};
 
-use crate::{api::Api, mcp::catalogue};
+use crate::{api::Api, mcp::catalogue, session::Global};
 
-/// One warning for each such name. There are none if the actions cannot be listed.
+/// How long `policy check`, which also works offline, waits for a control plane.
+const REACHABLE_WITHIN: Duration = Duration::from_secs(5);
+
+/// Like [`warnings`], if a control plane is reachable. Otherwise it reports that the names were not checked.
+pub async fn if_reachable(global: &Global, bundle: &Bundle) -> Vec<String> {
+    let Ok(session) = global.session("admin") else {
+        return unchecked(bundle);
+    };
+    let warnings = tokio::time::timeout(REACHABLE_WITHIN, warnings(&session.api, bundle));
+    warnings.await.unwrap_or_else(|_| unchecked(bundle))
+}
+
+fn unchecked(bundle: &Bundle) -> Vec<String> {
+    let names_any = Engine::load(bundle).is_ok_and(|it| it.named_resources().next().is_some());
+    let has_names = names_any || !bundle.limits.is_empty() || !bundle.inputs.is_empty();
+    let warning = "the names of skills, actions and inputs were not checked, because the installed ones cannot be listed";
+    has_names.then(|| warning.to_owned()).into_iter().collect()
+}
+
+async fn installed(api: &Api) -> Option<Vec<ActionSummary>> {
+    let (mut installed, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = catalogue::page(api, None, cursor).await.ok()?;
+        installed.extend(page.items);
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            return Some(installed);
+        }
+    }
+}
+
+/// One warning for each rule that can never match.
 pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
-    let Ok(engine) = policy::engine::Engine::load(bundle) else {
+    let Ok(engine) = Engine::load(bundle) else {
         return Vec::new();
     };
     let by_policies = engine
@@ -22,18 +55,12 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
             .map(move |name| (format!("limit `{id}`"), name.clone()))
     });
     let named: BTreeSet<_> = by_policies.chain(by_limits).collect();
-    let mut installed: Vec<ActionSummary> = Vec::new();
-    let mut cursor = None;
-    while !named.is_empty() {
-        let Ok(page) = catalogue::page(api, None, cursor).await else {
-            return Vec::new();
-        };
-        installed.extend(page.items);
-        cursor = page.next_cursor;
-        if cursor.is_none() {
-            break;
-        }
+    if named.is_empty() && bundle.inputs.is_empty() {
+        return Vec::new();
     }
+    let Some(installed) = installed(api).await else {
+        return unchecked(bundle);
+    };
     let is_installed = |name: &str| {
         installed
             .iter()
@@ -44,15 +71,53 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
         let action = name.split_once('/').map(|(_, action)| action);
         let similar = installed
             .iter()
-            .find(|it| Some(it.action.as_str()) == action);
+            .filter(|it| Some(it.action.as_str()) == action || slips(&it.uses, name) <= 2);
+        let similar = similar.min_by_key(|it| slips(&it.uses, name));
         let hint = similar.map_or_else(String::new, |it| format!(": did you mean `{}`?", it.uses));
         format!("{rule} names `{name}`, which is not installed{hint}")
     };
     let skills: BTreeSet<&str> = installed.iter().map(|it| it.skill_key.as_str()).collect();
     unknown
         .map(warning)
+        .chain(engine.misused_resources())
         .chain(omitted_parts(&named, &skills))
+        .chain(hidden_inputs(&engine, bundle, &installed))
         .collect()
+}
+
+/// A warning for each input that a policy reads and none of its actions exposes, and for each action that lacks an
+/// input that its limit counts by.
+fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) -> Vec<String> {
+    let exposes =
+        |action: &ActionSummary, input: &str| action.visible.iter().flatten().any(|it| it == input);
+    let remedy = "add it to `visible` in the action's manifest";
+    let mut warnings = Vec::new();
+    for (id, input) in engine.read_inputs() {
+        let mut exposing = installed.iter().filter(|it| exposes(it, input));
+        if !exposing.any(|it| engine.considered(&it.skill_key, &it.action).contains(id)) {
+            warnings.push(format!(
+                "policy `{id}` reads the input `{input}`, which no action that it covers exposes: {remedy}"
+            ));
+        }
+    }
+    for (name, limit) in &bundle.limits {
+        let covered = installed.iter();
+        for action in covered
+            .filter(|it| limit.of.contains(&it.uses) || limit.of.contains(it.skill_key.as_str()))
+        {
+            let inputs = limit
+                .by
+                .iter()
+                .filter(|by| !BUILT_IN_KEYS.contains(&by.as_str()));
+            warnings.extend(inputs.filter(|by| !exposes(action, by)).map(|by| {
+                format!(
+                    "limit `{name}` counts by `{by}`, which `{}` does not expose: {remedy}",
+                    action.uses
+                )
+            }));
+        }
+    }
+    warnings
 }
 
 /// A warning for each rule that names a split skill without one of its parts.

@@ -78,8 +78,12 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         cursor: None,
         at_least: None,
     };
-    for warning in missing::approvers(&input.bundle, global) {
-        screen.line(&screen.waiting(&warning));
+    let unknown = super::references::warnings(&session.api, &input.bundle).await;
+    for warning in missing::approvers(&input.bundle, global)
+        .into_iter()
+        .chain(unknown)
+    {
+        screen.line(&screen.waiting(&format!("warning: {warning}")));
     }
     let mut sum = Sum::default();
     let ended = all(&session, &mut input, &mut sum, args.show).await;

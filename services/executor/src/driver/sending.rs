@@ -163,7 +163,7 @@ impl Driver<'_> {
             return Effect::None;
         }
         // The inputs are the ones that the start was decided on.
-        let Ok(inputs) = steps::inputs(run, step) else {
+        let Ok(inputs) = known.effective_of(step).inputs() else {
             return Effect::Impossible("its inputs cannot be bound");
         };
         Effect::Call(Box::new(Call {

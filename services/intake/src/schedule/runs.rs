@@ -103,6 +103,12 @@ impl Handle for Runs {
         {
             raise(host, &wake, definition, MISSED, missed.to_string()).await?;
         }
+        if let Some(at) = due.run
+            && let Some(after_ms) = self.catch_up_delay(&wake, definition, &timing, at).await?
+        {
+            let timer = timer(&wake, at, Some(wake.id), false);
+            return Ok(host.journal.arm(&Timer { after_ms, ..timer }).await?);
+        }
         let last = match due.run {
             Some(at) => self.submit(host, &wake, definition, at, received).await?,
             None => wake.id,
@@ -126,7 +132,12 @@ async fn arm(
     let Some(due) = next else {
         return Ok(());
     };
-    let timer = Timer {
+    let timer = timer(wake, due, last, stays);
+    Ok(host.journal.arm(&timer.set_at(host.now())).await?)
+}
+
+fn timer(wake: &Wake, due: Timestamp, last: Option<EventId>, stays: bool) -> Timer {
+    Timer {
         service: Service::Intake,
         aggregate: wake.aggregate.clone(),
         // Each definition has a timer of its own, so that an earlier one never takes its place.
@@ -136,8 +147,7 @@ async fn arm(
         after_ms: 0,
         wake: last,
         stays,
-    };
-    Ok(host.journal.arm(&timer.set_at(host.now())).await?)
+    }
 }
 
 fn execution(schedule: &AggregateId, definition: &Definition, at: Timestamp) -> ExecutionId {
@@ -188,6 +198,22 @@ async fn raise(
 }
 
 impl Runs {
+    /// How long a missed run waits before it checks again whether the run before it has ended.
+    async fn catch_up_delay(
+        &self,
+        wake: &Wake,
+        definition: &Definition,
+        timing: &Timing,
+        at: Timestamp,
+    ) -> Result<Option<u64>, Trouble> {
+        let host = &self.0.host;
+        if definition.created.overlap == Overlap::Allow {
+            return Ok(None);
+        }
+        let previous = earlier(host, &wake.aggregate, ExecutionId::of(wake.id.uuid())).await?;
+        Ok(run::catch_up_delay(&previous, timing, at, host.now()))
+    }
+
     /// Submits the intent of a time, unless it is submitted already. Returns the run that the next time may
     /// have to wait for.
     async fn submit(
@@ -226,6 +252,19 @@ impl Runs {
                 Ok(wake.id)
             }
         }
+    }
+}
+
+/// Loads an earlier run in the workspace of `beside`.
+async fn earlier(host: &Host, beside: &AggregateId, id: ExecutionId) -> Result<Execution, Trouble> {
+    let aggregate = AggregateId::execution(beside.workspace().clone(), id);
+    match confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
+        Ok(state) => Ok(state),
+        // Nothing more is done with it.
+        Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
+            Ok(Execution::NeverReceived)
+        }
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -279,16 +318,7 @@ impl Run<'_> {
     }
 
     async fn earlier(&self, id: ExecutionId) -> Result<Execution, Trouble> {
-        let journal = self.intake.host.journal.as_ref();
-        let aggregate = AggregateId::execution(self.aggregate.workspace().clone(), id);
-        match confirmed::<Execution>(journal, &aggregate).await {
-            Ok(state) => Ok(state),
-            // Nothing more is done with it.
-            Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
-                Ok(Execution::NeverReceived)
-            }
-            Err(error) => Err(error.into()),
-        }
+        earlier(&self.intake.host, self.aggregate, id).await
     }
 
     /// The owner, with the grants that they have now.

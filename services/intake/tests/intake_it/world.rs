@@ -55,7 +55,7 @@ use journal::{
     memory::MemoryJournal,
     permissions::{self, Permissions},
 };
-use policy::{limits::total::Totals, verifier::Judge};
+use policy::verifier::{Budgets, Judge};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::nats::{DATA_DIRECTORY, NatsServer, ServerOptions};
@@ -559,7 +559,7 @@ impl Handle for Other {
             }
             (_, _) => {
                 let decide = |state: &Execution, catalogue: &_, now| {
-                    let judged = judge.execution(state, catalogue, now, &Totals::new());
+                    let judged = judge.execution(state, catalogue, now, &Budgets::new());
                     judged.unwrap().events
                 };
                 engine::settle(host, &wake, received, decide, nothing).await

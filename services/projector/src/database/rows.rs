@@ -7,8 +7,13 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::intake::{PolicyActivationRequested, ScheduleCreated, ScheduleDisabled},
-    facts::{Actor, Amount, is_digest_of},
+    facts::{Actor, Amount},
+    ids::PrincipalId,
     ids::{ActionName, Pin, SkillKey, SkillVersion, StepId, WorkspaceId},
+    operations::{
+        approval::{EarlierEffect, InputChange},
+        execution::Comment,
+    },
     operations::{
         execution::{ExecutionRecord, OpenApproval},
         policy::BundleState,
@@ -28,11 +33,12 @@ use domain::{
     skill::{self, Skill},
     trace,
 };
+use domain::{execution::Block, record::review::Review};
 use journal::stored::{Entry, Raw};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{effects::Effects, excerpt, query::values};
+use crate::excerpt;
 
 /// An event as it was written, readable or not.
 #[derive(Debug)]
@@ -143,19 +149,26 @@ pub struct VoteSubject {
     pub is_cut: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller_disconnected_at: Option<Timestamp>,
+    pub changes: Vec<InputChange>,
+    pub earlier_effects: Vec<EarlierEffect>,
+    pub comments: Vec<Comment>,
+    pub comment_count: u32,
+    pub excluded: Option<BTreeSet<PrincipalId>>,
 }
 
 impl VoteSubject {
-    fn of(known: &Known, step: &StepId, digest: &Digest, effects: &Effects) -> Option<Self> {
-        let mut steps = known.compiled()?.plan.steps.iter();
-        let planned = steps.find(|planned| planned.id == *step)?;
-        // Only the inputs that a vote is bound to may be shown.
-        let inputs = values::inputs(known, planned).filter(|it| is_digest_of(digest, it));
-        let excerpt = inputs.as_ref().map(excerpt::of);
+    fn of(known: &Known, block: &Block) -> Option<Self> {
+        let review = Review::of(known, block)?;
+        let excerpt = review.inputs.as_ref().map(excerpt::of);
         Some(Self {
-            uses: planned.uses.clone(),
-            action: planned.action.clone(),
-            amount: effects.amount(step).cloned(),
+            uses: review.step.uses.clone(),
+            action: review.step.action.clone(),
+            amount: review.amount.cloned(),
+            changes: review.changes,
+            earlier_effects: review.earlier_effects,
+            comments: review.comments,
+            comment_count: review.comment_count,
+            excluded: record::approval(known, block).excluded,
             is_cut: excerpt.as_ref().is_some_and(|(_, is_cut)| *is_cut),
             inputs: excerpt.map(|(inputs, _)| inputs),
             caller_disconnected_at: known.caller_disconnected_at(),
@@ -170,7 +183,7 @@ impl ExecutionRow {
         steps.map(|step| step.uses.key.clone()).collect()
     }
 
-    pub fn of(known: &Known, effects: &Effects) -> Self {
+    pub fn of(known: &Known) -> Self {
         let approvals = record::open_approvals(known);
         Self {
             workspace: known.workspace.clone(),
@@ -178,11 +191,11 @@ impl ExecutionRow {
             approvals: approvals
                 .into_iter()
                 .map(|(step, block)| ApprovalRow {
-                    asked: VoteSubject::of(known, &step, &block.opened.inputs_digest, effects),
+                    asked: VoteSubject::of(known, block),
                     step: step.to_string(),
                     tier: block.tier,
                     opened_at: block.opened.blocked_at,
-                    shown: record::approval(block),
+                    shown: record::approval(known, block),
                 })
                 .collect(),
         }

@@ -210,6 +210,7 @@ impl Write<'_> {
         let select = match aggregate.kind() {
             AggregateKind::Execution => EVENTS_OF_EXECUTION,
             AggregateKind::Incident
+            | AggregateKind::Budget
             | AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold

@@ -209,9 +209,10 @@ fn may_read(principal: &Principal, event: EventName) -> bool {
     let grant = match event.aggregate() {
         AggregateKind::Skill => Grant::SkillRead,
         AggregateKind::Policy => Grant::PolicyRead,
-        AggregateKind::Execution | AggregateKind::Incident | AggregateKind::Hold => {
-            Grant::ExecutionRead
-        }
+        AggregateKind::Execution
+        | AggregateKind::Incident
+        | AggregateKind::Budget
+        | AggregateKind::Hold => Grant::ExecutionRead,
         AggregateKind::Schedule => Grant::ScheduleList,
     };
     grant.is_held_by(&principal.actor)

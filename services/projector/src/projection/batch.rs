@@ -124,7 +124,7 @@ impl<'e> Batch<'_, 'e> {
                 self.others.insert(aggregate.clone());
             }
             AggregateKind::Incident => self.reported.push(recorded),
-            AggregateKind::Hold => {}
+            AggregateKind::Budget | AggregateKind::Hold => {}
         }
         let version = recorded.version();
         let twice = !self.versions.insert((aggregate.clone(), version))
@@ -181,7 +181,7 @@ impl<'e> Batch<'_, 'e> {
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Schedule => {
                 self.others.insert(aggregate.clone());
             }
-            AggregateKind::Incident | AggregateKind::Hold => {}
+            AggregateKind::Incident | AggregateKind::Budget | AggregateKind::Hold => {}
         }
         Ok(())
     }
@@ -228,7 +228,7 @@ impl<'e> Batch<'_, 'e> {
         drop(stored);
         // The changes so far are already stored.
         let _ = effects.changes();
-        let row = row(&tale, &effects);
+        let row = row(&tale);
         Ok(Fold {
             bytes,
             held: kept,
@@ -292,9 +292,9 @@ fn next(state: Execution, recorded: &Recorded) -> (Tale, Option<Break>) {
 }
 
 /// Builds the row of an execution whose history is unbroken.
-fn row(tale: &Tale, effects: &Effects) -> Option<ExecutionRow> {
+fn row(tale: &Tale) -> Option<ExecutionRow> {
     match tale {
-        Tale::Sound(Execution::Known(known)) => Some(ExecutionRow::of(known, effects)),
+        Tale::Sound(Execution::Known(known)) => Some(ExecutionRow::of(known)),
         Tale::Sound(Execution::NeverReceived | Execution::Corrupt(_)) | Tale::Broken => None,
     }
 }
@@ -348,7 +348,7 @@ async fn execution_rows(
     let mut effects = Vec::new();
     for (aggregate, fold) in touched {
         let (row, is_sound) = match &fold.tale {
-            Tale::Sound(_) => (row(&fold.tale, &fold.effects), true),
+            Tale::Sound(_) => (row(&fold.tale), true),
             Tale::Broken => (broken(write, aggregate).await?, false),
         };
         let Some(mut row) = row else {
@@ -414,7 +414,7 @@ async fn broken(
         }
     }
     Ok(sound.known().map(|known| {
-        let row = ExecutionRow::of(known, &Effects::default());
+        let row = ExecutionRow::of(known);
         match broken {
             None => row,
             Some(Break {
@@ -472,6 +472,9 @@ async fn other_rows(write: &mut Write<'_>, aggregate: &AggregateId) -> Result<()
                 None => Ok(()),
             }
         }
-        AggregateKind::Execution | AggregateKind::Incident | AggregateKind::Hold => Ok(()),
+        AggregateKind::Execution
+        | AggregateKind::Incident
+        | AggregateKind::Budget
+        | AggregateKind::Hold => Ok(()),
     }
 }

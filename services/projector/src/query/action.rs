@@ -164,6 +164,7 @@ impl Offered<'_> {
             labels: action.labels.clone(),
             description: action.description.clone(),
             mcp: action.mcp.clone(),
+            visible: (!action.visible.is_empty()).then(|| action.visible.keys().cloned().collect()),
             is_served: match &self.skill.entry_point {
                 EntryPoint::Builtin(_) => Some(true),
                 EntryPoint::Nats(name) => served.get(name.as_str()).copied().flatten(),

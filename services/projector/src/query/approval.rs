@@ -56,6 +56,9 @@ fn seen(sight: &Sight, item: Waiting) -> ApprovalSummary {
     if !sight.holds(requester.as_ref()) {
         summary.inputs = None;
         summary.inputs_are_cut = None;
+        for change in summary.changes.iter_mut().flatten() {
+            (change.fields, change.has_more_fields) = (None, None);
+        }
     }
     summary
 }

@@ -3,30 +3,21 @@
 use std::collections::BTreeMap;
 
 use contracts::{
-    event::Event,
-    events::intake::Resolution,
-    ids::StepId,
-    operations::trace::StepValues,
-    plan::{Finding, PlanStep},
-    record::Recorded,
+    event::Event, events::intake::Resolution, ids::StepId, operations::trace::StepValues,
+    plan::Finding, record::Recorded,
 };
-use domain::{
-    binding,
-    execution::{Known, Step},
-};
+use domain::execution::{Known, Step};
 use serde_json::Value;
 
 /// Returns the values of each step of the plan. `known` is the fold of `events`.
 pub fn of(known: &Known, events: &[Recorded]) -> Vec<StepValues> {
     let mut replies = replies(events);
-    let compiled = known.compiled().into_iter();
-    let steps = compiled.flat_map(|compiled| &compiled.plan.steps);
-    let values = steps.map(|step| {
-        let (native, deviations) = replies.remove(&step.id).unwrap_or_default();
+    let values = known.effective_steps().map(|step| {
+        let (native, deviations) = replies.remove(&step.planned.id).unwrap_or_default();
         StepValues {
-            step_id: step.id.clone(),
-            inputs: inputs(known, step),
-            output: state(known, &step.id).and_then(Step::output).cloned(),
+            step_id: step.planned.id.clone(),
+            inputs: step.inputs().ok(),
+            output: step.state.and_then(Step::output).cloned(),
             native: native.cloned(),
             deviations: (!deviations.is_empty()).then(|| deviations.to_vec()),
         }
@@ -56,16 +47,4 @@ fn replies(events: &[Recorded]) -> BTreeMap<&StepId, (Option<&Value>, &[Finding]
         };
     }
     replies
-}
-
-/// Returns the inputs with every referenced output filled in, or `None` while an output is unknown.
-pub fn inputs(known: &Known, step: &PlanStep) -> Option<Value> {
-    if let Some(corrected) = state(known, &step.id).and_then(|it| it.corrected.as_ref()) {
-        return Some(corrected.inputs.clone());
-    }
-    binding::resolve(&step.with, |id| state(known, id)?.given()).ok()
-}
-
-fn state<'a>(known: &'a Known, step: &StepId) -> Option<&'a Step> {
-    known.steps()?.get(step)
 }

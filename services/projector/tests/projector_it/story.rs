@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use ::policy::{limits::total::Totals, verifier::Judge};
+use ::policy::verifier::{Budgets, Judge};
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
@@ -340,7 +340,7 @@ impl Long<'_> {
         let asked = intake::verify(known, plan, &by, self.story.now()).unwrap();
         self.append(asked).await;
         let (judge, now) = (&self.story.judge, self.story.now());
-        let verdict = judge.execution(&self.state, &self.catalogue, now, &Totals::new());
+        let verdict = judge.execution(&self.state, &self.catalogue, now, &Budgets::new());
         self.append(verdict.unwrap().events).await
     }
 
@@ -378,7 +378,7 @@ fn next(judge: &Judge, state: &Execution, catalogue: &Catalogue, now: Timestamp)
     if !planned.is_empty() {
         return planned;
     }
-    let judged = judge.execution(state, catalogue, now, &Totals::new());
+    let judged = judge.execution(state, catalogue, now, &Budgets::new());
     let judged = judged.unwrap().events;
     if !judged.is_empty() {
         return judged;

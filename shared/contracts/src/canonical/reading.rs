@@ -2,6 +2,7 @@
 //! judges is the document that the next one runs: no member appears twice, no digit is lost, and a
 //! whole number is an integer however it is spelt (`2e4`, `20000.0`).
 //!
+//! * [`mod@file`]: documents that users write, in JSON or YAML
 //! * [`mod@text`]: decoding of files as people save them
 //! * [`places`]: faults in well-formed JSON, with their places
 //! * [`cause`]: the cause of a syntax error, in a person's words
@@ -16,6 +17,7 @@ use super::decimal;
 use crate::size::{INPUT_VALUES_MAX, VALUES_MAX};
 
 mod cause;
+pub mod file;
 pub mod places;
 pub mod text;
 

@@ -168,6 +168,9 @@ payload! {
         /// Steps that may have been done, and are to be done again all the same.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         confirmed: Vec<StepId>,
+        /// Set if the retry resumes the rollback instead of the plan: the compensation steps that run again.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        compensations: Vec<StepId>,
         requested_at: Timestamp,
     }
 
@@ -219,9 +222,8 @@ payload! {
         reported_at: Timestamp,
     }
 
-    /// A person said what became of a step whose run had failed. This is an event of its own and no
-    /// member of the retry that follows: a service that is too old to know it waits for its upgrade,
-    /// and would otherwise pass over the member and do the step again.
+    /// An operator recorded the outcome of a step, during a rollback or after the run failed. It is not a field
+    /// of the retry that follows, because an older service would ignore the field and repeat the step.
     StepResolved {
         execution_id: ExecutionId,
         /// The run that failed.

@@ -8,6 +8,7 @@ use crate::{
     canonical::Digest,
     facts::{Facts, StepFacts, StepVerdict},
     ids::{ExecutionId, InstallationId, PlanId, RunId, SkillKey, SkillVersion, StepId},
+    limit::{BudgetChange, Tally},
     manifest::{VerificationIssue, VerificationReport},
     plan::{RiskTier, Verdict},
     time::Timestamp,
@@ -55,6 +56,22 @@ payload! {
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
+    }
+
+    /// One total of a budget changed. The event contains the whole new total, so the last event is sufficient
+    /// to evaluate a step.
+    BudgetUpdated {
+        /// The name of the limit in the policy bundle.
+        name: String,
+        /// The hour, day or month.
+        window: String,
+        change: BudgetChange,
+        /// The sum of all reservations that were not released.
+        reserved: Tally,
+        /// Totals that earlier releases stored outside the log, by their ids. They count too.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        imported: BTreeMap<Digest, Tally>,
+        updated_at: Timestamp,
     }
 
     SkillInstalled {

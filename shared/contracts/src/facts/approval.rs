@@ -22,6 +22,9 @@ pub struct ApprovalRule {
     /// Further voters, each for a part of the time.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub deputies: BTreeSet<Deputy>,
+    /// Whether an approver may approve their own correction of the step. It never applies at high risk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub edit_and_approve: bool,
 }
 
 /// Who may vote.

@@ -59,6 +59,8 @@ message! {
         description: String,
         /// Whether a worker serves it now; absent where the broker does not tell.
         is_served: bool,
+        /// The names of the inputs that policies can read.
+        visible: BTreeSet<String>,
         /// Set if the action was imported from an MCP server.
         mcp: McpListing,
     }

@@ -154,6 +154,7 @@ impl Stage {
             | EventName::ScheduleDisabled
             | EventName::NoticesSet
             | EventName::NoticeTestRequested
+            | EventName::BudgetUpdated
             | EventName::NoticesReported => Self::Catalogue,
             EventName::IncidentRaised | EventName::IncidentResolved => Self::Incident,
         }

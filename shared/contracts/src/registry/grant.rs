@@ -47,8 +47,10 @@ grants! {
     ScheduleDisable = "schedule.disable";
     /// Permits saying what became of a step that failed or may have been done.
     ExecutionResolve = "execution.resolve";
-    /// Permits telling executions of what happened outside, and saying more about them to people.
+    /// Permits sending signals to executions.
     ExecutionSignal = "execution.signal";
+    /// Permits commenting on executions. `execution.signal` and `execution.approve` each include it.
+    ExecutionComment = "execution.comment";
     /// Permits reporting the outcome of a step, with the token of its call.
     StepReport = "step.report";
     ExecutionRead = "execution.read";
@@ -86,7 +88,10 @@ impl Grant {
     }
 
     pub fn is_held_by(self, actor: &Actor) -> bool {
-        self.may_be_held_by(actor.kind) && actor.grants.contains(self.as_str())
+        let is_included = self == Self::ExecutionComment
+            && (Self::ExecutionSignal.is_held_by(actor)
+                || Self::ExecutionApprove.is_held_by(actor));
+        is_included || (self.may_be_held_by(actor.kind) && actor.grants.contains(self.as_str()))
     }
 }
 

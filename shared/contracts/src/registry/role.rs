@@ -57,7 +57,8 @@ roles! {
         StepReport
     ];
     Approver = "approver", "votes, having seen what is voted on" [
-        ExecutionApprove ExecutionRead TraceRead TracePayloads PolicyRead SkillRead ScheduleList
+        ExecutionApprove ExecutionComment ExecutionRead TraceRead TracePayloads PolicyRead SkillRead
+        ScheduleList
     ];
     Operator = "operator", "keeps what runs going, holds it back, and calls it off" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet

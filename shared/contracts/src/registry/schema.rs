@@ -101,6 +101,7 @@ fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
         | EventName::StepSkipped
         | EventName::StepCompensated
         | EventName::ExecutionStopping
+        | EventName::BudgetUpdated
         | EventName::IncidentRaised => return None,
     })
 }

@@ -84,6 +84,12 @@ fn without_grants_nothing_is_allowed() {
             .into_iter()
             .filter(|other| *other != grant)
             .collect();
+        let including = [Grant::ExecutionSignal, Grant::ExecutionApprove];
+        let (including, others): (Vec<_>, Vec<_>) = (others.into_iter())
+            .partition(|it| grant == Grant::ExecutionComment && including.contains(it));
+        for other in including {
+            assert_eq!(authorise(operation, &[other], json!({})), Ok(()));
+        }
         assert_eq!(
             authorise(operation, &others, json!({})),
             Err(grant),

@@ -81,6 +81,7 @@ fn members(event: EventName) -> Value {
         EventName::NoticesSet | EventName::NoticeTestRequested | EventName::NoticesReported => {
             notices(event)
         }
+        EventName::BudgetUpdated => budget(),
         EventName::ScheduleCreated | EventName::ScheduleDisabled => schedules(event),
         EventName::DraftRequested
         | EventName::PlanCompiled
@@ -234,6 +235,7 @@ fn requests(event: EventName) -> Value {
             "reason": "the bank is back",
             "from": "refund",
             "confirmed": ["refund"],
+            "compensations": ["refund-undo"],
             "requestedAt": AT,
         })),
         other => unreachable!("`{other}` is no request"),
@@ -522,4 +524,16 @@ fn runs(event: EventName) -> Value {
         }))),
         other => unreachable!("`{other}` is not about a run"),
     }
+}
+
+fn budget() -> Value {
+    let share = json!({ "count": 1, "amount": { "minor": 2450, "currency": "EUR" } });
+    json!({
+        "name": "refunds",
+        "window": "2026-03-02",
+        "change": { "reserved": { "executionId": EXECUTION, "stepId": "refund", "number": 0, "share": share } },
+        "reserved": share,
+        "imported": { contracts::canonical::Digest::of(b"refunds").to_string(): share },
+        "updatedAt": AT,
+    })
 }

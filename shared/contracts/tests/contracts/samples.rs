@@ -99,6 +99,10 @@ fn sealed(name: EventName) -> Envelope {
         AggregateKind::Skill => AggregateId::skill(workspace, &"support.desk".parse().unwrap()),
         AggregateKind::Policy => AggregateId::policy(workspace),
         AggregateKind::Hold => hold(),
+        AggregateKind::Budget => AggregateId::budget(
+            hold().workspace().clone(),
+            &contracts::canonical::Digest::of(b"refunds"),
+        ),
         AggregateKind::Schedule => AggregateId::schedule(workspace, &"nightly".parse().unwrap()),
     };
     let time: Timestamp = "2026-01-02T03:04:05.678Z".parse().unwrap();

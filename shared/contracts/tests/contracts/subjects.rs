@@ -167,6 +167,9 @@ fn subjects() -> impl Strategy<Value = Subject> {
                 AggregateKind::Schedule => {
                     AggregateId::schedule(workspace, &"nightly".parse().unwrap())
                 }
+                AggregateKind::Budget => {
+                    AggregateId::budget(workspace, &contracts::canonical::Digest::of(b"refunds"))
+                }
                 AggregateKind::Hold => return None,
             };
             Some(Subject {

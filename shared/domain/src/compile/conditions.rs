@@ -8,10 +8,11 @@ use serde_json::Map;
 use super::{Resolved, playbook::Params};
 use crate::{
     condition::{
-        self, ENGINE, Parsed,
+        self, Parsed,
         check::{Scope, faults},
     },
     draft::{DraftStep, Findings},
+    execution::rules::Rules,
 };
 
 pub(super) fn read(step: &DraftStep, findings: &mut Findings) -> Option<Rc<Parsed>> {
@@ -75,7 +76,11 @@ pub(super) fn check(
 }
 
 /// The condition as the plan records it, with the parameters that it reads.
-pub(super) fn recorded(resolved: &Resolved<'_>, params: Option<&Params<'_>>) -> Option<Condition> {
+pub(super) fn recorded(
+    resolved: &Resolved<'_>,
+    params: Option<&Params<'_>>,
+    rules: Rules,
+) -> Option<Condition> {
     let parsed = resolved.condition.as_ref()?;
     let mut read = Map::new();
     for name in &parsed.params {
@@ -85,7 +90,7 @@ pub(super) fn recorded(resolved: &Resolved<'_>, params: Option<&Params<'_>>) -> 
     }
     Some(Condition {
         cel: resolved.step.when.clone()?,
-        engine: ENGINE,
+        engine: rules.condition_engine(),
         params: read,
         // A `null` is not written, and read again as such.
         item: (resolved.step.item.as_ref())

@@ -151,7 +151,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
             Expression::Literal(literal) => Known::of(match literal {
                 Literal::Null => Kinds::NULL,
                 Literal::Bool(_) => Kinds::BOOL,
-                Literal::Whole(_) | Literal::Float(_) => Kinds::NUMBER,
+                Literal::Whole(..) | Literal::Float(_) => Kinds::NUMBER,
                 Literal::Text(_) => Kinds::TEXT,
             }),
             Expression::List(items) => {

@@ -18,7 +18,7 @@ use serde_json::{Map, Value};
 use super::{
     numbers,
     syntax::{Each, Expression, Function, Literal, Operation, Order},
-    value::{Val, compare},
+    value::{Type, Val, compare},
 };
 use crate::binding::Given;
 
@@ -34,13 +34,19 @@ const TEXT_BYTES: usize = 16;
 
 pub(super) fn holds<'a>(
     expression: &Expression,
-    Condition { params, item, .. }: &Condition,
+    Condition {
+        params,
+        item,
+        engine,
+        ..
+    }: &Condition,
     is_exact: bool,
     given: impl Fn(&StepId) -> Option<Given<'a>>,
 ) -> Result<bool, String> {
     let mut evaluation = Evaluation {
         given,
         is_exact,
+        engine: *engine,
         params,
         item: item.as_ref().unwrap_or(&Value::Null),
         variables: Vec::new(),
@@ -68,6 +74,7 @@ struct Evaluation<'e, F> {
     given: F,
     /// True if a conversion that would round a number is an error.
     is_exact: bool,
+    engine: u32,
     params: &'e Map<String, Value>,
     /// The item that the step is for.
     item: &'e Value,
@@ -88,7 +95,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             Expression::Literal(literal) => Ok(match literal {
                 Literal::Null => Val::Null,
                 Literal::Bool(value) => Val::Bool(*value),
-                Literal::Whole(whole) => Val::Whole(*whole),
+                Literal::Whole(whole, kind) => Val::Whole(*whole, *kind),
                 Literal::Float(float) => Val::Float(*float),
                 Literal::Text(text) => Val::Text(text),
             }),
@@ -121,7 +128,11 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             Expression::Item(of, at) => self.item(of, at),
             Expression::Not(of) => Ok(Val::Bool(!self.truth(of)?)),
             Expression::Negative(of) => match self.value(of)? {
-                Val::Whole(whole) => Ok(Val::Whole(-whole)),
+                Val::Whole(_, Type::Uint) if self.engine > 1 => wrong("`-` does not take a `uint`"),
+                Val::Whole(whole, Type::Int) if self.engine > 1 => {
+                    numbers::in_range(Some(-whole), Type::Int, self.engine).map_err(Fault::Wrong)
+                }
+                Val::Whole(whole, kind) => Ok(Val::Whole(-whole, kind)),
                 Val::Float(float) => Ok(Val::Float(-float)),
                 other => wrong(format!("`-` takes a number, not {}", other.kind())),
             },
@@ -203,7 +214,13 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
         let Some(length) = of.length() else {
             return wrong(format!("{} has no items", of.kind()));
         };
-        let Val::Whole(at) = at else {
+        let at = match at {
+            Val::Float(float) if self.engine > 1 && float.fract() == 0.0 => {
+                numbers::int(&at, self.engine).map_err(Fault::Wrong)?
+            }
+            other => other,
+        };
+        let Val::Whole(at, _) = at else {
             return wrong(format!(
                 "the place of an item is a whole number, not {}",
                 at.kind()
@@ -305,7 +322,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                 }
                 Ok(true)
             }
-            (Val::Whole(_) | Val::Float(_), Val::Whole(_) | Val::Float(_)) => {
+            (Val::Whole(..) | Val::Float(_), Val::Whole(..) | Val::Float(_)) => {
                 unrounded([left, right])?;
                 Ok(compare(left, right) == Some(Ordering::Equal))
             }
@@ -346,12 +363,16 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             self.work(left.len() + right.len())?;
             return Ok(Val::Joined(Rc::from(format!("{left}{right}"))));
         }
-        if let (whole @ Val::Whole(_), Val::Float(_)) | (Val::Float(_), whole @ Val::Whole(_)) =
+        if let (whole @ Val::Whole(..), Val::Float(_)) | (Val::Float(_), whole @ Val::Whole(..)) =
             (left, right)
         {
             self.convertible(whole)?;
         }
-        numbers::calculate(operation, left, right).map_err(Fault::Wrong)
+        if numbers::is_on_doubles(operation, left, right, self.engine) {
+            self.convertible(left)?;
+            self.convertible(right)?;
+        }
+        numbers::calculate(operation, left, right, self.engine).map_err(Fault::Wrong)
     }
 
     /// Fails if a conversion between integer and double would change the digits of a number.
@@ -396,12 +417,12 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                     other => (other.length()).or_else(|| Some(other.text()?.chars().count())),
                 };
                 match size.and_then(|size| i128::try_from(size).ok()) {
-                    Some(size) => Ok(Val::Whole(size)),
+                    Some(size) => Ok(Val::Whole(size, Type::Int)),
                     None => wrong(format!("{} has no size", of.kind())),
                 }
             }
             (Function::Int, [of]) => {
-                let whole = numbers::int(of).map_err(Fault::Wrong)?;
+                let whole = numbers::int(of, self.engine).map_err(Fault::Wrong)?;
                 if matches!(of, Val::Float(_)) {
                     self.convertible(&whole)?;
                 }

@@ -2,20 +2,42 @@
 
 use contracts::canonical::reading::is_exact;
 
-use super::{syntax::Operation, value::Val};
+use super::{
+    syntax::Operation,
+    value::{Type, Val},
+};
 
 fn wrong<T>(why: &str) -> Result<T, String> {
     Err(why.to_owned())
 }
 
-/// Whole and other numbers may be mixed.
+/// Returns whether an operation on two numbers without fractions is one on doubles.
+pub(super) fn is_on_doubles(
+    operation: Operation,
+    left: &Val<'_>,
+    right: &Val<'_>,
+    engine: u32,
+) -> bool {
+    let is_double = |it: &Val<'_>| matches!(it, Val::Whole(_, Type::Double));
+    engine > 1 && matches!(operation, Operation::Divide) && (is_double(left) || is_double(right))
+}
+
+/// Integers and doubles may be mixed. The result is then a double.
 pub(super) fn calculate<'e>(
     operation: Operation,
     left: &Val<'_>,
     right: &Val<'_>,
+    engine: u32,
 ) -> Result<Val<'e>, String> {
-    if let (Val::Whole(left), Val::Whole(right)) = (left, right) {
-        return whole(operation, *left, *right);
+    if let (Val::Whole(of, one), Val::Whole(by, other)) = (left, right)
+        && !is_on_doubles(operation, left, right, engine)
+    {
+        let kind = match (one, other) {
+            (Type::Double, _) | (_, Type::Double) => Type::Double,
+            (Type::Uint, Type::Uint) => Type::Uint,
+            (Type::Int, _) | (_, Type::Int) => Type::Int,
+        };
+        return in_range(whole(operation, *of, *by)?, kind, engine);
     }
     let (Some(of), Some(by)) = (float(left), float(right)) else {
         let (left, right) = (left.kind(), right.kind());
@@ -26,7 +48,7 @@ pub(super) fn calculate<'e>(
         Operation::Subtract => of - by,
         Operation::Multiply => of * by,
         Operation::Divide => of / by,
-        Operation::Remainder => return wrong("a remainder is one of whole numbers"),
+        Operation::Remainder => return wrong("`%` requires numbers without a fraction"),
     })
 }
 
@@ -34,7 +56,7 @@ pub(super) fn calculate<'e>(
 pub(super) fn is_convertible(number: &Val<'_>) -> bool {
     let is_safe = |whole: i128| whole.unsigned_abs() <= 1 << 53;
     match (number, number.text()) {
-        (Val::Whole(whole), _) => is_safe(*whole),
+        (Val::Whole(whole, _), _) => is_safe(*whole),
         (_, Some(text)) => text
             .parse()
             .map_or_else(|_| is_exact(text.trim_start_matches('+')), is_safe),
@@ -50,26 +72,35 @@ pub(super) fn double<'e>(of: &Val<'e>) -> Result<Val<'e>, String> {
     }
 }
 
-fn whole<'e>(operation: Operation, left: i128, right: i128) -> Result<Val<'e>, String> {
+fn whole(operation: Operation, left: i128, right: i128) -> Result<Option<i128>, String> {
     let result = match operation {
         Operation::Add => left.checked_add(right),
         Operation::Subtract => left.checked_sub(right),
         Operation::Multiply => left.checked_mul(right),
         Operation::Divide | Operation::Remainder if right == 0 => {
-            return wrong("nothing is divided by zero");
+            return wrong("division by zero");
         }
         Operation::Divide => left.checked_div(right),
         Operation::Remainder => left.checked_rem(right),
     };
-    in_range(result)
+    Ok(result)
 }
 
-/// Returns a whole number if 64 bits hold it.
-fn in_range<'e>(whole: Option<i128>) -> Result<Val<'e>, String> {
-    let range = i128::from(i64::MIN)..=i128::from(u64::MAX);
+/// Returns a number without a fraction if its type can hold it. Engine 1 has one range for all types.
+pub(super) fn in_range<'e>(
+    whole: Option<i128>,
+    kind: Type,
+    engine: u32,
+) -> Result<Val<'e>, String> {
+    let (least, most) = (i128::from(i64::MIN), i128::from(u64::MAX));
+    let range = match kind {
+        Type::Int if engine > 1 => least..=i128::from(i64::MAX),
+        Type::Uint if engine > 1 => 0..=most,
+        Type::Int | Type::Uint | Type::Double => least..=most,
+    };
     match whole.filter(|whole| range.contains(whole)) {
-        Some(whole) => Ok(Val::Whole(whole)),
-        None => wrong("a number is too large"),
+        Some(whole) => Ok(Val::Whole(whole, kind)),
+        None => wrong("a number is out of range"),
     }
 }
 
@@ -79,7 +110,7 @@ fn in_range<'e>(whole: Option<i128>) -> Result<Val<'e>, String> {
 )]
 fn float(value: &Val<'_>) -> Option<f64> {
     match value {
-        Val::Whole(whole) => Some(*whole as f64),
+        Val::Whole(whole, _) => Some(*whole as f64),
         Val::Float(float) => Some(*float),
         Val::Null
         | Val::Bool(_)
@@ -99,14 +130,15 @@ fn finite<'e>(float: f64) -> Result<Val<'e>, String> {
     }
 }
 
-pub(super) fn int<'e>(of: &Val<'e>) -> Result<Val<'e>, String> {
+pub(super) fn int<'e>(of: &Val<'e>, engine: u32) -> Result<Val<'e>, String> {
+    let in_range = |whole| in_range(whole, Type::Int, engine);
     if let Some(text) = of.text() {
         return text
             .parse()
             .map_or_else(|_| no_number(), |whole| in_range(Some(whole)));
     }
     match of {
-        Val::Whole(whole) => Ok(Val::Whole(*whole)),
+        Val::Whole(whole, _) => in_range(Some(*whole)),
         Val::Float(float) if float.abs() < 1e30 => {
             #[expect(clippy::cast_possible_truncation, reason = "it is cut on purpose")]
             let whole = float.trunc() as i128;

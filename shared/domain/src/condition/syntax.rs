@@ -6,6 +6,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
+use super::value::Type;
 use cel::{
     Env,
     common::ast::{CallExpr, Expr, IdedExpr, LiteralValue, operators},
@@ -70,7 +71,7 @@ pub(super) enum Expression {
 pub(super) enum Literal {
     Null,
     Bool(bool),
-    Whole(i128),
+    Whole(i128, Type),
     Float(f64),
     Text(String),
 }
@@ -345,8 +346,8 @@ fn literal(value: &LiteralValue) -> Result<Expression, Malformed> {
     Ok(Expression::Literal(match value {
         LiteralValue::Null => Literal::Null,
         LiteralValue::Boolean(value) => Literal::Bool(*value.inner()),
-        LiteralValue::Int(value) => Literal::Whole(i128::from(*value.inner())),
-        LiteralValue::UInt(value) => Literal::Whole(i128::from(*value.inner())),
+        LiteralValue::Int(value) => Literal::Whole(i128::from(*value.inner()), Type::Int),
+        LiteralValue::UInt(value) => Literal::Whole(i128::from(*value.inner()), Type::Uint),
         LiteralValue::Double(value) => Literal::Float(*value.inner()),
         LiteralValue::String(value) => Literal::Text(value.inner().to_owned()),
         LiteralValue::Bytes(_) => return malformed("outputs have no bytes to compare with"),

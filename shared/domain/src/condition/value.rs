@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 pub(super) enum Val<'a> {
     Null,
     Bool(bool),
-    Whole(i128),
+    Whole(i128, Type),
     /// NaN represents a number with more digits than a double can hold.
     Float(f64),
     Text(&'a str),
@@ -21,14 +21,23 @@ pub(super) enum Val<'a> {
     Object(&'a Map<String, Value>),
 }
 
+/// The CEL type of a number without a fraction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Type {
+    Int,
+    Uint,
+    /// CEL reads every JSON number as a double. Its digits are kept all the same, so that 64-bit ids stay exact.
+    Double,
+}
+
 impl<'a> Val<'a> {
     pub fn of(value: &'a Value) -> Self {
         match value {
             Value::Null => Self::Null,
             Value::Bool(value) => Self::Bool(*value),
             Value::Number(number) => match (number.as_i64(), number.as_u64()) {
-                (Some(whole), _) => Self::Whole(i128::from(whole)),
-                (None, Some(whole)) => Self::Whole(i128::from(whole)),
+                (Some(whole), _) => Self::Whole(i128::from(whole), Type::Double),
+                (None, Some(whole)) => Self::Whole(i128::from(whole), Type::Double),
                 (None, None) => Self::Float(number.as_f64().unwrap_or(f64::NAN)),
             },
             Value::String(text) if decimal::digits(text).is_some() => Self::Float(f64::NAN),
@@ -47,7 +56,7 @@ impl<'a> Val<'a> {
         match self {
             Self::Null => "`null`",
             Self::Bool(_) => "a boolean",
-            Self::Whole(_) | Self::Float(_) => "a number",
+            Self::Whole(..) | Self::Float(_) => "a number",
             Self::Text(_) | Self::Joined(_) => "a text",
             Self::List(_) | Self::Made(_) => "a list",
             Self::Object(_) => "an object",
@@ -60,7 +69,7 @@ impl<'a> Val<'a> {
             Self::Joined(text) => Some(text),
             Self::Null
             | Self::Bool(_)
-            | Self::Whole(_)
+            | Self::Whole(..)
             | Self::Float(_)
             | Self::List(_)
             | Self::Made(_)
@@ -75,7 +84,7 @@ impl<'a> Val<'a> {
             Self::Made(items) => Some(items.len()),
             Self::Null
             | Self::Bool(_)
-            | Self::Whole(_)
+            | Self::Whole(..)
             | Self::Float(_)
             | Self::Text(_)
             | Self::Joined(_)
@@ -89,7 +98,7 @@ impl<'a> Val<'a> {
             Self::Made(items) => items.get(index).cloned(),
             Self::Null
             | Self::Bool(_)
-            | Self::Whole(_)
+            | Self::Whole(..)
             | Self::Float(_)
             | Self::Text(_)
             | Self::Joined(_)
@@ -101,10 +110,10 @@ impl<'a> Val<'a> {
 /// Compares two numbers exactly. Returns `None` if one of them is no number.
 pub(super) fn compare(left: &Val<'_>, right: &Val<'_>) -> Option<Ordering> {
     match (left, right) {
-        (Val::Whole(left), Val::Whole(right)) => Some(left.cmp(right)),
+        (Val::Whole(left, _), Val::Whole(right, _)) => Some(left.cmp(right)),
         (Val::Float(left), Val::Float(right)) => left.partial_cmp(right),
-        (Val::Whole(left), Val::Float(right)) => whole_to_float(*left, *right),
-        (Val::Float(left), Val::Whole(right)) => {
+        (Val::Whole(left, _), Val::Float(right)) => whole_to_float(*left, *right),
+        (Val::Float(left), Val::Whole(right, _)) => {
             whole_to_float(*right, *left).map(Ordering::reverse)
         }
         _ => None,

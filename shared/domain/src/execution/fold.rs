@@ -4,8 +4,12 @@
 //! * `legal`: the places where an event is legal
 //! * [`planning`]: drafts, plans, and verdicts on them
 //! * [`steps`]: the steps of a run, and votes on them
+//! * [`interventions`]: resolutions, corrections and retries
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use contracts::{
     event::{Event, EventName},
@@ -14,27 +18,27 @@ use contracts::{
             CompletionOutcome, ExecutionCompleted, ExecutionFailed, ExecutionStarted,
             ExecutionStopping, FailureCode,
         },
-        intake::{
-            CallerReported, CallerState, CancelRequested, ExecutionSignalled, ReportedOutcome,
-            RetryRequested,
-        },
+        intake::{CallerReported, CallerState, CancelRequested, ExecutionSignalled},
     },
-    ids::{RunId, StepId},
+    ids::RunId,
     plan::{Mode, Verdict},
     record::Recorded,
 };
 
 use super::{
     rules::Rules,
-    state::{Caller, Corruption, Execution, Known, Retried, Stage, Stop, Verified},
-    step::{Step, StepState},
+    state::{Caller, Corruption, Execution, Known, Stage, Stop},
 };
 
+mod interventions;
 mod legal;
 mod planning;
 mod steps;
 
 use legal::{Fold, misplaced, running};
+
+/// The number of comments that the state keeps.
+const COMMENTS_MAX: usize = 50;
 
 impl Execution {
     /// Folds a whole history.
@@ -78,7 +82,9 @@ fn first(recorded: &Recorded) -> Execution {
         stage: Stage::Received,
         stop: None,
         signals: BTreeMap::new(),
-        comment: None,
+        comments: VecDeque::new(),
+        comment_count: 0,
+        drafted_by: None,
         caller: Caller::Waiting,
         was_held: false,
         rules: Rules::NEWEST,
@@ -140,7 +146,7 @@ fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
         Event::StepStarted(event) => steps::started(known, recorded, event),
         Event::StepAccepted(event) => steps::accepted(known, event),
         Event::StepReported(event) => steps::reported(known, event),
-        Event::StepResolved(event) => steps::resolved(known, event),
+        Event::StepResolved(event) => interventions::resolved(known, event),
         Event::StepCompleted(event) => steps::completed(known, event),
         Event::StepFailed(event) => steps::failed(known, event),
         Event::StepSkipped(event) => steps::skipped(known, event),
@@ -149,14 +155,18 @@ fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
         Event::ExecutionStopping(event) => stopping(known, event),
         Event::Paused(event) => paused(known, event.run_id, true),
         Event::Resumed(event) => paused(known, event.run_id, false),
-        Event::RetryRequested(event) => retry_requested(known, recorded, event),
+        Event::RetryRequested(event) => interventions::retry_requested(known, recorded, event),
         Event::ExecutionCompleted(event) => completed(known, event),
         Event::ExecutionFailed(event) => failed(known, event),
-        Event::StepCorrected(event) => steps::corrected(known, event),
-        Event::StepReopened(event) => steps::reopened(known, event),
+        Event::StepCorrected(event) => interventions::corrected(known, event),
+        Event::StepReopened(event) => interventions::reopened(known, event),
         Event::ExecutionSignalled(event) => signalled(known, event),
         Event::ExecutionCommented(event) => {
-            known.comment = Some(Arc::clone(event));
+            if known.comments.len() == COMMENTS_MAX {
+                known.comments.pop_front();
+            }
+            known.comments.push_back(Arc::clone(event));
+            known.comment_count += 1;
             Ok(())
         }
         Event::CallerReported(event) => caller_reported(known, event),
@@ -174,6 +184,7 @@ fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
         | Event::NoticesSet(_)
         | Event::NoticeTestRequested(_)
         | Event::NoticesReported(_)
+        | Event::BudgetUpdated(_)
         | Event::IncidentRaised(_)
         | Event::IncidentResolved(_) => Err("it belongs to another kind of aggregate".to_owned()),
     }
@@ -297,75 +308,6 @@ fn paused(known: &mut Known, id: RunId, pause: bool) -> Fold {
     run.paused = pause;
     run.was_paused = true;
     Ok(())
-}
-
-fn retry_requested(known: &mut Known, recorded: &Recorded, event: &RetryRequested) -> Fold {
-    let Stage::Failed {
-        stop,
-        run: Some(run),
-        ..
-    } = &known.stage
-    else {
-        return Err("only a run that failed is tried again".to_owned());
-    };
-    if !stop.code.may_retry() {
-        return Err("a retry would go round a decision".to_owned());
-    }
-    if run.has_undone() {
-        return Err("what it would go on from was undone".to_owned());
-    }
-    let steps = run
-        .steps
-        .iter()
-        .map(|(id, step)| (id.clone(), again(id, step, event)));
-    known.stage = Stage::Verified(Verified {
-        judged: run.judged.clone(),
-        start: Some(run.mode),
-        retried: Some(Retried {
-            number: run.number + 1,
-            steps: steps.collect(),
-        }),
-    });
-    // A retry that is requested after the deadline removes it. Otherwise the next run could only
-    // fail for the same reason.
-    known.deadline_at = known.deadline_at.filter(|at| recorded.time() < *at);
-    known.stop = None;
-    Ok(())
-}
-
-/// Returns a step as the next run begins with it. Completed effects stay, everything else starts
-/// again, and attempts are counted on. An approval does not cover doing a step twice.
-fn again(id: &StepId, step: &Step, event: &RetryRequested) -> Step {
-    let is_confirmed = event.confirmed.contains(id);
-    let keeps_reports = Rules::of(event.rules).is_some_and(Rules::keep_reports);
-    match step.state {
-        StepState::Completed { .. } | StepState::Skipped { .. } if step.undoes.is_none() => {
-            step.clone()
-        }
-        StepState::Completed { .. }
-        | StepState::Skipped { .. }
-        | StepState::Pending
-        | StepState::Proposed { .. }
-        | StepState::Started(_)
-        | StepState::Accepted { .. }
-        | StepState::RetryWait { .. }
-        | StepState::Failed { .. } => Step {
-            state: StepState::Pending,
-            tries: 0,
-            // The effect has happened, though its end is not stored yet.
-            report: step
-                .report
-                .clone()
-                .filter(|report| keeps_reports && report.outcome == ReportedOutcome::Completed),
-            block: step
-                .block
-                .clone()
-                .filter(|block| block.is_passed() && !is_confirmed),
-            awaits_worker_since: None,
-            held: None,
-            ..step.clone()
-        },
-    }
 }
 
 fn completed(known: &mut Known, event: &ExecutionCompleted) -> Fold {

@@ -40,8 +40,8 @@ use rejection::open;
 
 pub use caller::{JOIN_WINDOW_MS, is_joinable, repetition_id, report_caller};
 pub use control::{
-    Retry, cancel, cancel_run, last_run, pause, resume, retry, retry_from, retry_in_bulk,
-    unresolved,
+    Retry, cancel, cancel_run, last_run, pause, resume, retried_compensations, retry, retry_from,
+    retry_in_bulk, unresolved,
 };
 pub use correcting::{Changes, correct, reopen, retry_changed};
 pub use drafts::{RequestedPlan, draft_id, offer_draft, plan, planner_goes_on};

@@ -1,23 +1,24 @@
 //! A step's share of the budgets that cover it.
 //!
-//! The verdict that allows a step to start reserves the share. If the run fails before any call of the step was
-//! sent, the share is released, and a retry must reserve it again.
+//! The verdict that allows a step to start reserves the share. It is released if the run fails before any call of
+//! the step was sent, or if the step gets other inputs after failing without an effect. Each further effect of the
+//! step needs a reservation of its own.
 
 use std::sync::Arc;
 
-use contracts::events::verifier::StepJudged;
+use contracts::{canonical::Digest, events::verifier::StepJudged};
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Reservations {
     /// The verdict that made the current reservation.
     current: Option<Arc<StepJudged>>,
-    /// The verdict that made the last released reservation.
-    released: Option<Arc<StepJudged>>,
+    /// The number of the last released reservation, and the verdict that made it.
+    released: Option<(u32, Arc<StepJudged>)>,
     /// The number of the current or next reservation. A late release cannot affect it, because each
     /// reservation has its own number.
     number: u32,
-    /// The attempts of all runs that did not reach a worker or tool.
-    unsent_attempts: u32,
+    /// The attempts since the last reservation ended that reached a worker or tool, or still may.
+    sent_attempts: u32,
 }
 
 impl Reservations {
@@ -25,9 +26,15 @@ impl Reservations {
         self.number
     }
 
+    /// The verdict that made the current reservation.
+    pub fn current(&self) -> Option<&StepJudged> {
+        self.current.as_deref()
+    }
+
     /// The number of the last released reservation, and the verdict that made it.
     pub fn released(&self) -> Option<(u32, &StepJudged)> {
-        Some((self.number.checked_sub(1)?, self.released.as_deref()?))
+        let (number, verdict) = self.released.as_ref()?;
+        Some((*number, verdict))
     }
 
     pub(super) fn record_verdict(&mut self, verdict: &Arc<StepJudged>) {
@@ -36,17 +43,48 @@ impl Reservations {
         }
     }
 
+    pub(super) const fn record_attempt(&mut self) {
+        self.sent_attempts += 1;
+    }
+
     pub(super) const fn record_unsent_attempt(&mut self) {
-        self.unsent_attempts += 1;
+        self.sent_attempts = self.sent_attempts.saturating_sub(1);
     }
 
     /// Releases the current reservation if none of the step's attempts was sent. Returns whether it did.
-    pub(super) fn release_if_unused(&mut self, attempts: u32) -> bool {
-        let is_unused = self.current.is_some() && attempts == self.unsent_attempts;
+    pub(super) fn release_if_unused(&mut self) -> bool {
+        let is_unused = self.current.is_some() && self.sent_attempts == 0;
         if is_unused {
-            self.released = self.current.take();
-            self.number += 1;
+            self.release();
         }
         is_unused
+    }
+
+    /// Ends a reservation that was made for other inputs. It keeps counting if its effect may have happened.
+    pub(super) fn replace_inputs(&mut self, inputs: Digest, may_have_happened: bool) {
+        if self
+            .current
+            .as_ref()
+            .is_none_or(|it| it.inputs_digest == inputs)
+        {
+            return;
+        }
+        if may_have_happened {
+            self.consume();
+        } else {
+            self.release();
+        }
+    }
+
+    /// Leaves the current reservation in its budgets permanently.
+    pub(super) fn consume(&mut self) {
+        self.current = None;
+        self.number += 1;
+        self.sent_attempts = 0;
+    }
+
+    fn release(&mut self) {
+        self.released = self.current.take().map(|verdict| (self.number, verdict));
+        self.consume();
     }
 }

@@ -58,6 +58,11 @@ impl Rules {
         }
     }
 
+    /// The rules of a stored event. An unknown version is newer than all that this build has.
+    pub(crate) fn recorded(version: u32) -> Self {
+        Self::of(version).unwrap_or(Self::NEWEST)
+    }
+
     /// The compiler version that belongs to these rules. If neither manifest nor draft sets
     /// `retry`, compiler 2 plans a single attempt for an effect that reaches outside, moves money
     /// or cannot be undone. It also marks the steps that a person must agree to repeat.
@@ -164,23 +169,13 @@ impl Rules {
         self.0 >= 3
     }
 
-    /// Rules 3 and later require approval for any compensation while another write has no response.
+    /// Rules 3 and later require approval for any compensation while another write has an unknown outcome.
     pub(crate) const fn ask_before_undoing_beside_unknown(self) -> bool {
         self.0 >= 3
     }
 
     /// Rules 3 and later require approval for a corrected step if its earlier inputs did.
     pub(crate) const fn keep_approval_after_correction(self) -> bool {
-        self.0 >= 3
-    }
-
-    /// Rules 3 and later warn approvers of an input that resembles a declared field.
-    pub(crate) const fn warn_of_misspelt_inputs(self) -> bool {
-        self.0 >= 3
-    }
-
-    /// Rules 3 and later show approvers the error that left an outcome unknown.
-    pub(crate) const fn quote_errors_to_approvers(self) -> bool {
         self.0 >= 3
     }
 
@@ -197,6 +192,35 @@ impl Rules {
     /// Rules 3 and later release the budgets that a failed run reserved for steps that it never sent.
     pub(crate) const fn release_unused_budgets(self) -> bool {
         self.0 >= 3
+    }
+
+    /// Rules 3 and later treat everyone who wrote a step's inputs as its requester.
+    pub(crate) const fn separate_authors(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later accept resolutions during a rollback, and retries of unfinished compensations.
+    pub(crate) const fn finish_rollbacks(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later add up the current amounts of all effects in a plan's total.
+    pub const fn sum_current_amounts(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later reject a signal that no step waits for.
+    pub(crate) const fn reject_unawaited_signals(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// The version of the evaluator that new plans name for their conditions.
+    pub(crate) const fn condition_engine(self) -> u32 {
+        if self.0 < 3 {
+            1
+        } else {
+            crate::condition::ENGINE
+        }
     }
 
     /// Rules 2 and later stop a run once its execution has this many events.

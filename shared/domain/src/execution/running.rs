@@ -52,8 +52,8 @@ pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
     let is_done = running_run(known).is_some_and(Run::is_done);
     if known.head.version >= known.rules.events_max() && !is_done {
         let message = format!(
-            "its history has {} events, and no execution may have more: submit the intent again, \
-             with fewer steps or attempts",
+            "its history has {} events, and no execution may have more: check which steps completed, \
+             and submit only the others",
             known.head.version
         );
         let reason = Reason::plan(FailureCode::HistoryFull, &message);

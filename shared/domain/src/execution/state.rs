@@ -1,6 +1,9 @@
 //! The state of an execution, and what can be read from it at once.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use contracts::{
     event::EventName,
@@ -10,7 +13,7 @@ use contracts::{
         planner::{PlanCompiled, RejectionCause},
         verifier::PlanVerified,
     },
-    facts::StepVerdict,
+    facts::{Actor, StepVerdict},
     ids::{ExecutionId, RunId, SignalName, StepId, WorkspaceId},
     manifest::Effect,
     plan::{Finding, Mode, PlanStep, Start, Status},
@@ -60,8 +63,11 @@ pub struct Known {
     pub stop: Option<Stop>,
     /// What was told of the outside, by name.
     pub signals: BTreeMap<SignalName, Arc<ExecutionSignalled>>,
-    /// The last comment.
-    pub comment: Option<Arc<ExecutionCommented>>,
+    /// The last comments, oldest first, and the number of all.
+    pub comments: VecDeque<Arc<ExecutionCommented>>,
+    pub comment_count: u32,
+    /// The outside planner who offered the last draft.
+    pub drafted_by: Option<Actor>,
     pub caller: Caller,
     /// True if a step has ever waited for a hold.
     pub was_held: bool,
@@ -201,6 +207,8 @@ pub struct Run {
     /// The time of the last successful end of a step in this run, or of the verdict if there was
     /// none.
     pub last_end_at: Timestamp,
+    /// The compensation step that was started last. It finishes before another one begins.
+    pub compensating: Option<StepId>,
 }
 
 impl Verified {
@@ -240,6 +248,7 @@ impl Verified {
             paused: false,
             was_paused: false,
             last_end_at: self.judged.verdict.verified_at,
+            compensating: None,
         }
     }
 
@@ -310,7 +319,7 @@ impl Run {
     pub fn verdict(&self, id: &StepId) -> Option<&StepVerdict> {
         let judged = self.steps.get(id).and_then(|step| step.judgement.as_ref());
         judged
-            .map(|judgement| &judgement.verdict)
+            .map(|judgement| &judgement.event.verdict)
             .or_else(|| self.judged.verdict.steps.get(id))
     }
 

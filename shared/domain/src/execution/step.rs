@@ -7,17 +7,19 @@ use contracts::{
     events::{
         executor::{EffectOutcome, StepBlocked, StepFailed},
         intake::{ReportedOutcome, Resolution, StepCorrected, StepReported, StepResolved},
+        verifier::StepJudged,
     },
-    facts::StepVerdict,
+    facts::ApprovalRule,
     hold::Hold,
     ids::{EventId, ExecutionId, Incarnation, PrincipalId, RunId, StepId},
+    operations::approval::EarlierEffect,
     plan::{PlanStep, RiskTier},
     time::Timestamp,
     wording::plain,
 };
 use serde_json::Value;
 
-use super::{reservation::Reservations, rules::Rules};
+use super::{influence::Influence, reservation::Reservations};
 use crate::binding::Given;
 
 /// The code of an attempt that was not sent because a skill or policy changed while its start was
@@ -43,8 +45,21 @@ pub struct Step {
     pub over_at: u64,
     /// The inputs that a person gave in place of the plan's.
     pub corrected: Option<Arc<StepCorrected>>,
-    /// True if the step was corrected after it had required approval. It then still requires approval.
-    pub keeps_approval: bool,
+    /// Its corrections, and who supplied its output, oldest first.
+    pub influences: Vec<Arc<Influence>>,
+    /// The approval that the step required before it was corrected, or before its compensation was retried. It
+    /// applies if policy now requires none.
+    pub kept_approval: Option<ApprovalRule>,
+    /// True if an amount in the plan may have changed since the step's verdict.
+    pub needs_verdict: bool,
+    /// The effects that it completed before it was reopened.
+    pub earlier_effects: Vec<EarlierEffect>,
+    /// How often an operator had it repeated although it may have taken effect.
+    pub unknown_effects: u32,
+    /// The time at which it last completed.
+    pub completed_at: Option<Timestamp>,
+    /// True if an approver rejected this compensation step.
+    pub is_rejected: bool,
     /// How often it was done again after it had been over. Each time it has a key of its own.
     pub generation: u32,
     /// The last attempt before that. No result of it counts any more.
@@ -73,8 +88,18 @@ pub struct Step {
     pub awaits_worker_since: Option<Timestamp>,
     /// The hold that kept the step from going on when the executor last looked.
     pub held: Option<Arc<Hold>>,
-    /// What a person last said of the step, after a run had failed.
+    /// The last resolution of the step.
     pub resolved: Option<Arc<StepResolved>>,
+    /// Set if that resolution came during a rollback.
+    pub resolved_during: Option<Rollback>,
+}
+
+/// The rollback during which a step was resolved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rollback {
+    Current,
+    /// The plan has resumed since.
+    Abandoned,
 }
 
 /// An attempt with an unknown outcome: its effect may have happened.
@@ -83,7 +108,7 @@ pub struct Doubt {
     pub since: Timestamp,
     /// The code that the attempt ended with.
     pub code: String,
-    /// True if no tool responded, so the call may still be running. Compensation then requires approval.
+    /// True if the compensation of other steps requires approval because of it. False under older rules.
     pub delays_compensation: bool,
 }
 
@@ -143,11 +168,7 @@ pub struct Attempt {
 /// A second verdict, for these inputs under this policy.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Judgement {
-    pub inputs_digest: Digest,
-    pub policy_version: Option<Digest>,
-    /// The sequence of the catalogue that the verdict used.
-    pub catalogue: u64,
-    pub verdict: StepVerdict,
+    pub event: Arc<StepJudged>,
     /// The instant from which the step is judged again before it starts. Absent if the verdict lasts.
     pub until: Option<Timestamp>,
 }
@@ -180,7 +201,7 @@ impl Step {
     pub(super) fn release_unused_budgets(&mut self) {
         let has_effect = self.output().is_some() || self.report.is_some();
         if !has_effect
-            && self.reservations.release_if_unused(self.attempts)
+            && self.reservations.release_if_unused()
             && let Some(judgement) = &mut self.judgement
         {
             judgement.until = Some(Timestamp::from_millis(0));
@@ -222,7 +243,13 @@ impl Step {
             undone: false,
             over_at: 0,
             corrected: None,
-            keeps_approval: false,
+            influences: Vec::new(),
+            kept_approval: None,
+            needs_verdict: false,
+            earlier_effects: Vec::new(),
+            unknown_effects: 0,
+            completed_at: None,
+            is_rejected: false,
             generation: 0,
             reopened_after: 0,
             attempts: 0,
@@ -238,6 +265,7 @@ impl Step {
             awaits_worker_since: None,
             held: None,
             resolved: None,
+            resolved_during: None,
         }
     }
 
@@ -336,10 +364,8 @@ impl Step {
     /// the effect happened.
     pub(crate) fn in_doubt_with_error(&self) -> Option<String> {
         let doubt = self.in_doubt()?;
-        let failure = self.failure.as_ref().filter(|it| {
-            let quotes = Rules::of(it.rules).is_none_or(Rules::quote_errors_to_approvers);
-            quotes && self.doubts.contains_key(&it.attempt)
-        });
+        let failure = self.failure.as_ref();
+        let failure = failure.filter(|it| self.doubts.contains_key(&it.attempt));
         Some(match failure.and_then(|it| it.error_message.as_deref()) {
             Some(message) => format!("{doubt} (the error was: “{}”)", plain(message)),
             None => doubt,

@@ -19,7 +19,7 @@ use contracts::{
     },
     facts::value_digest,
     hold::Hold,
-    ids::{BlockId, ExecutionId, SignalName, StepId, uuid_v5},
+    ids::{BlockId, ExecutionId, StepId, uuid_v5},
     plan::PlanStep,
     time::Timestamp,
 };
@@ -28,7 +28,6 @@ use serde_json::{Value, json};
 use super::{
     context::{Context, Read, Reason},
     ending::{self, Failure, Outcome},
-    rules::Rules,
     state::{Known, Run, Stop},
     step::{Attempt, Block, Step, StepState},
 };
@@ -64,19 +63,6 @@ pub(super) enum Next {
     /// reported, or the step is skipped.
     Over(Event),
     Stop(Reason),
-}
-
-/// Returns a step's inputs as they are dispatched. The steps that they come from must be completed.
-pub fn inputs(run: &Run, step: &PlanStep) -> Result<Value, Vec<binding::Unresolved>> {
-    inputs_by(Rules::NEWEST, run, step)
-}
-
-/// Older rules reject more inputs, and resolve all others to the same value.
-fn inputs_by(rules: Rules, run: &Run, step: &PlanStep) -> Result<Value, Vec<binding::Unresolved>> {
-    if let Some(corrected) = run.steps.get(&step.id).and_then(|it| it.corrected.as_ref()) {
-        return Ok(corrected.inputs.clone());
-    }
-    binding::resolving::resolve_by(rules, &step.with, |id| run.given_to(step, id))
 }
 
 pub(super) fn next(
@@ -194,7 +180,7 @@ fn to_start(
     if let Some(hold) = catalogue.hold_on(&known.workspace, known.requester(), &step.uses) {
         return Next::Held(Arc::clone(hold));
     }
-    let inputs = match inputs_by(known.rules, run, step) {
+    let inputs = match known.effective_of(step).inputs_by(known.rules) {
         Ok(inputs) => inputs,
         Err(unresolved) => {
             let message: Vec<String> = unresolved.iter().map(ToString::to_string).collect();
@@ -253,7 +239,13 @@ fn to_start(
             run_id,
             step_id: step.id.clone(),
             blocked_at: context.now,
-            reason: warnings::before(reason, known.rules, run, (step, state), skill, &inputs),
+            reason: warnings::before(
+                reason,
+                run,
+                known.effective_of(step),
+                (&rule, skill),
+                &inputs,
+            ),
             block_id: block_id(known.id, &step.id, state.blocks + 1),
             plan_hash: run.judged.compiled.deterministic_hash,
             inputs_digest,
@@ -324,7 +316,7 @@ fn started(
         attempt,
         takeover: false,
         owner: context.owner,
-        idempotency_key: idempotency_key(known.id, &step.id, state.generation),
+        idempotency_key: known.effective_of(step).idempotency_key(),
         pin: step.uses.clone(),
         inputs_digest,
         token_hash: (context.token_hash)(&step.id, attempt),
@@ -347,8 +339,8 @@ fn entry_point<'a>(
 }
 
 /// Returns when a `core.wait` that was started is over, or when a `core.signal` gives up.
-pub fn wait_over(run: &Run, step: &PlanStep, attempt: &Attempt) -> contracts::time::Timestamp {
-    let inputs = inputs(run, step).ok();
+pub fn wait_over(known: &Known, step: &PlanStep, attempt: &Attempt) -> contracts::time::Timestamp {
+    let inputs = known.effective_of(step).inputs().ok();
     let ms = if awaits_signal(step) {
         inputs.map(|inputs| signal_ms(&inputs))
     } else {
@@ -375,8 +367,8 @@ fn ended_by_itself(
     attempt: &Attempt,
     context: &Context<'_>,
 ) -> Next {
-    let over = wait_over(run, step, attempt);
-    let signal = awaits_signal(step).then(|| awaited(known, run, step));
+    let over = wait_over(known, step, attempt);
+    let signal = awaits_signal(step).then(|| awaited(known, step));
     let output = match signal {
         Some(Some(signal)) => json!({ "data": signal.data }),
         Some(None) | None if context.now < over => return Next::Idle,
@@ -410,9 +402,8 @@ fn ended_by_itself(
 }
 
 /// The message that a step waits for, if it has come.
-fn awaited<'a>(known: &'a Known, run: &Run, step: &PlanStep) -> Option<&'a ExecutionSignalled> {
-    let inputs = inputs(run, step).ok()?;
-    let name: SignalName = inputs.get("name")?.as_str()?.parse().ok()?;
+fn awaited<'a>(known: &'a Known, step: &PlanStep) -> Option<&'a ExecutionSignalled> {
+    let name = known.effective_of(step).signal_name()?;
     known.signals.get(&name).map(AsRef::as_ref)
 }
 
@@ -475,7 +466,6 @@ fn taken_over(
     context: &Context<'_>,
 ) -> Event {
     let number = attempt.number + 1;
-    let generation = run.steps.get(&step.id).map_or(0, |state| state.generation);
     let read = Read {
         policy_version: None,
         skill_enabled: None,
@@ -488,7 +478,7 @@ fn taken_over(
         attempt: number,
         takeover: true,
         owner: context.owner,
-        idempotency_key: idempotency_key(known.id, &step.id, generation),
+        idempotency_key: known.effective_of(step).idempotency_key(),
         pin: step.uses.clone(),
         inputs_digest: attempt.inputs_digest,
         token_hash: (context.token_hash)(&step.id, number),

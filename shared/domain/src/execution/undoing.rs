@@ -19,10 +19,9 @@ use super::{
     held::Waiting,
     rules::Rules,
     state::{Known, Run, Stop},
-    step::{Step, StepState},
+    step::{Rollback, Step, StepState},
     steps::{self, Next},
 };
-use crate::binding::Given;
 
 impl Known {
     /// Returns whether the execution lets a step go on. Once it stops, only the steps move that undo
@@ -33,75 +32,152 @@ impl Known {
 }
 
 impl Run {
-    /// The step that undoes another one and is next. What was done last is undone first, and an
-    /// undoing that failed or was given up leaves the others to be undone.
+    /// The compensation step that is next. One that has started finishes first. Otherwise the step that ended last
+    /// is compensated first, and a compensation that failed or was skipped does not stop the others.
     pub fn to_undo(&self) -> Option<&StepId> {
-        let open = self.steps.iter().filter_map(|(id, step)| {
-            let undone = self.steps.get(step.undoes.as_ref()?)?;
-            (undone.may_be_undone() && !step.is_given_up()).then_some((undone.over_at, id))
+        let started = self.compensating.as_ref().filter(|id| {
+            let pair = self.compensation(id);
+            pair.is_some_and(|(step, undone)| !step.is_given_up() && !undone.undone)
         });
-        open.max().map(|(_, id)| id)
+        started.or_else(|| {
+            let open = self.unfinished_compensations().filter_map(|id| {
+                let (step, undone) = self.compensation(id)?;
+                (!step.is_given_up()).then_some((undone.over_at, id))
+            });
+            open.max().map(|(_, id)| id)
+        })
     }
 
-    /// Returns whether anything was undone, or may have been. A retry would then go on from what is
-    /// not there any more.
+    /// A compensation step, and the step that it reverses.
+    fn compensation(&self, id: &StepId) -> Option<(&Step, &Step)> {
+        let step = self.steps.get(id)?;
+        Some((step, self.steps.get(step.undoes.as_ref()?)?))
+    }
+
+    /// The compensation steps whose step took effect, or may have, and was not reversed.
+    pub fn unfinished_compensations(&self) -> impl Iterator<Item = &StepId> {
+        let steps = self.steps.iter().filter(|(_, step)| {
+            let undone = step.undoes.as_ref().and_then(|id| self.steps.get(id));
+            undone.is_some_and(Step::may_be_undone)
+        });
+        steps.map(|(id, _)| id)
+    }
+
+    pub(super) fn is_unfinished_compensation(&self, id: &StepId) -> bool {
+        self.compensation(id)
+            .is_some_and(|(_, undone)| undone.may_be_undone())
+    }
+
+    /// Returns whether anything was compensated, or may have been. The plan cannot resume then, because later
+    /// steps would rely on effects that no longer exist.
     pub fn has_undone(&self) -> bool {
-        let mut undoing = self.steps.values().filter(|step| step.undoes.is_some());
-        undoing.any(|step| step.attempts > 0)
+        let mut steps = self.steps.values();
+        steps.any(|step| step.undone || (step.undoes.is_some() && step.attempts > 0))
     }
 
-    /// The result of another step for the inputs of `step`. When a step is undone, the others are as
-    /// over as they will be.
-    pub(super) fn given_to(&self, step: &PlanStep, id: &StepId) -> Option<Given<'_>> {
-        let nothing = step.undoes.is_some().then_some(Given::Nothing);
-        self.given(id).or(nothing)
-    }
-
-    /// Describes why the compensation `step` requires approval: the step that it reverses has an unknown outcome
-    /// or corrected inputs, or another write may still be running.
+    /// Describes why the compensation `step` requires approval, whatever policy decides. It does if its planned
+    /// inputs may not match what happened, or if another write may depend on what it would remove.
     pub(super) fn doubt_about_undone(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let undone = self.steps.get(id)?;
         let corrected = undone.corrected.as_ref();
-        let corrected = corrected
-            .filter(|it| Rules::of(it.rules).is_none_or(Rules::ask_before_undoing_corrected));
+        let corrected =
+            corrected.filter(|it| Rules::recorded(it.rules).ask_before_undoing_corrected());
         let corrected = corrected.map(|it| {
             format!(
                 "ran with inputs that `{}` corrected: check that this step still reverses it",
                 it.by.person()
             )
         });
-        let doubts: Vec<_> = undone
-            .in_doubt_with_error()
-            .into_iter()
-            .chain(corrected)
-            .collect();
-        let own = (!doubts.is_empty())
-            .then(|| format!("step `{id}`, which it undoes, {}", doubts.join(", and ")));
-        let other = self.unanswered_write([id, &step.id]).map(|other| {
-            format!(
-                "step `{other}` has an unknown outcome and may still be running: check it before `{id}` is undone"
-            )
+        let own = undone.in_doubt_with_error().into_iter().chain(corrected);
+        let own = own.reduce(|one, other| format!("{one}, and {other}"));
+        let own = own.map(|doubts| format!("step `{id}`, which it undoes, {doubts}"));
+        let mut others = self.other_writes([id, &step.id]);
+        let other = others.find_map(|(other, state)| {
+            if state.doubts.values().any(|doubt| doubt.delays_compensation) {
+                return Some(format!(
+                    "step `{other}` has an unknown outcome and may still be running: check and resolve it before \
+                     `{id}` is undone"
+                ));
+            }
+            let is_done = state.resolved_during == Some(Rollback::Current) && state.undoes.is_none() && state.output().is_some();
+            (is_done && !state.undone)
+                .then(|| format!("step `{other}` was resolved as done, and stays in effect if `{id}` is undone"))
         });
         own.into_iter()
             .chain(other)
             .reduce(|own, other| format!("{own}; {other}"))
     }
 
-    /// A write that may still take effect. It may depend on what a compensation would remove.
-    fn unanswered_write(&self, except: [&StepId; 2]) -> Option<&StepId> {
+    fn other_writes<'a>(
+        &'a self,
+        except: [&'a StepId; 2],
+    ) -> impl Iterator<Item = (&'a StepId, &'a Step)> {
         let facts = &self.judged.verdict.facts.steps;
-        let is_write = |id: &StepId| facts.get(id).is_none_or(|it| it.effect != Effect::Read);
-        let unanswered = self.steps.iter().filter(|(_, step)| {
-            let mut doubts = step.doubts.values();
-            doubts.any(|doubt| doubt.delays_compensation)
+        self.steps.iter().filter(move |(id, _)| {
+            !except.contains(id) && facts.get(*id).is_none_or(|it| it.effect != Effect::Read)
+        })
+    }
+
+    /// Withdraws the open proposals and approval requests of compensations that have not started. After an outcome
+    /// has become known, another compensation may be next, or none may be needed.
+    pub(super) fn reconsider_compensations(&mut self) {
+        let started = self.compensating.as_ref();
+        let steps = self.steps.iter_mut();
+        for (_, step) in steps.filter(|(id, step)| step.undoes.is_some() && started != Some(id)) {
+            if matches!(step.state, StepState::Proposed { .. }) {
+                step.state = StepState::Pending;
+            }
+            if step.open_block().is_some() {
+                step.block = None;
+            }
+            step.held = None;
+        }
+    }
+
+    /// Records that a step was reversed.
+    pub(super) fn mark_undone(&mut self, id: &StepId) {
+        if let Some(step) = self.steps.get_mut(id) {
+            step.undone = true;
+            step.doubts.clear();
+        }
+    }
+
+    /// Describes each effect that the rollback of a failed run left in place, unless an approver decided that.
+    pub fn failed_compensations(&self) -> Vec<String> {
+        let failures = self.steps.iter().filter_map(|(id, step)| {
+            let target = step.undoes.as_ref()?;
+            let undone = self.steps.get(target)?;
+            if undone.may_be_undone() && !step.is_rejected {
+                let why = step.why_not_done().unwrap_or_else(|| "it has not run".to_owned());
+                return Some(format!("`{id}` did not reverse step `{target}`: {why}"));
+            }
+            (!undone.earlier_effects.is_empty()).then(|| {
+                format!("step `{target}` also completed in an earlier run, which `{id}` cannot reverse: do that manually")
+            })
         });
-        let mut ids = unanswered.map(|(id, _)| id);
-        ids.find(|id| !except.contains(id) && is_write(id))
+        failures.collect()
     }
 }
 
 impl Step {
+    /// Why the step failed or was skipped.
+    pub fn why_not_done(&self) -> Option<String> {
+        match &self.state {
+            StepState::Skipped { reason } => Some(reason.to_string()),
+            StepState::Failed { code, message, .. } => Some(match message {
+                Some(message) => format!("`{code}`: {message}"),
+                None => format!("`{code}`"),
+            }),
+            StepState::Pending
+            | StepState::Proposed { .. }
+            | StepState::Started(_)
+            | StepState::Accepted { .. }
+            | StepState::RetryWait { .. }
+            | StepState::Completed { .. } => None,
+        }
+    }
+
     /// Returns whether there is something to undo: the step was done, or may have been.
     fn may_be_undone(&self) -> bool {
         let is_done = matches!(self.state, StepState::Completed { .. });
@@ -109,7 +185,7 @@ impl Step {
     }
 
     /// Returns whether the step will not undo anything any more.
-    fn is_given_up(&self) -> bool {
+    pub(super) fn is_given_up(&self) -> bool {
         matches!(
             self.state,
             StepState::Failed { .. } | StepState::Skipped { .. }

@@ -55,12 +55,6 @@ pub struct Proposed<'a> {
 }
 
 impl Proposed<'_> {
-    /// The number of the reservation that the verdict makes if it allows the step to start.
-    pub fn reservation(&self) -> u32 {
-        let state = self.run.steps.get(self.step);
-        state.map_or(0, |state| state.reservations.number())
-    }
-
     /// Returns who lets the step start at once under this verdict, or `None` if it does not start yet.
     pub fn leave(&self, verdict: &StepVerdict) -> Option<Leave> {
         let step = self.run.judged.compiled.plan.step(self.step)?;

@@ -148,7 +148,7 @@ fn of_run(known: &Known, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
             }),
             StepState::Started(attempt) if steps::is_nobodys(known, plan_step, catalogue) => {
                 waits.push(Wait {
-                    due: steps::wait_over(run, plan_step, attempt),
+                    due: steps::wait_over(known, plan_step, attempt),
                     kind: WaitKind::Elapsed(plan_step.id.clone()),
                 });
             }

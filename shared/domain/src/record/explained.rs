@@ -222,6 +222,22 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         step_id: record.failure.as_ref().and_then(|it| it.step_id.clone()),
         ..failed
     };
+    if let Some(unfinished) = &record.unfinished_compensations {
+        let names: Vec<String> = unfinished.iter().map(|id| format!("`{id}`")).collect();
+        let advice = format!(
+            "The rollback is incomplete: {}. Retry from a compensation step to run it again, or resolve it as \
+             done if the effect was reversed manually. Do not do both.",
+            names.join(", ")
+        );
+        return then(
+            failed,
+            &advice,
+            [
+                OperationName::ExecutionRetry,
+                OperationName::ExecutionResolve,
+            ],
+        );
+    }
     match record.may_retry {
         Some(true) if record.collected_at.is_some() => then(
             failed,
@@ -288,7 +304,7 @@ fn doubt(step: &StepSummary) -> Option<Explained> {
     if step.may_resolve == Some(true) {
         return Some(then(
             explained,
-            "Look where its effect would show, and say what became of it.",
+            "Check whether its effect happened, and resolve it.",
             [OperationName::ExecutionResolve],
         ));
     }
@@ -416,6 +432,10 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
             let next = requester.map_or_else(String::new, |actor| {
                 format!(" `{}` asked for it, and has no vote.", actor.id)
             });
+            let authors = approval.excluded.iter().flatten();
+            let next = authors.fold(next, |next, id| {
+                format!("{next} `{id}` changed its inputs, and cannot approve it.")
+            });
             Some(then(
                 Explained { text, ..asked },
                 &format!("Approve or reject it.{next}"),
@@ -494,15 +514,15 @@ fn under_way(step: &StepSummary) -> Option<Explained> {
             "Whoever works on it reports its end.",
             [OperationName::StepReport],
         )),
-        StepStatus::Started if step.uses.key.as_str() == "core.signal" => Some(then(
+        StepStatus::Started if let Some(name) = &step.awaited_signal => Some(then(
             of_step(
                 Standing::Completion,
                 step,
-                "waits for a message from outside",
+                &format!("waits for the signal `{name}`"),
                 since,
                 until,
             ),
-            "Whoever knows of it sends it.",
+            "Send the signal.",
             [OperationName::ExecutionSignal],
         )),
         StepStatus::Started if step.uses.key.as_str() == "core.wait" => {

@@ -8,7 +8,7 @@ use contracts::{
     events::intake::Resolution,
     ids::{BlockId, StepId},
     operations::{
-        execution::{CastVote, Comment, ExecutionRecord, StepStatus},
+        execution::{CastVote, ExecutionRecord, StepStatus},
         explanation::Pause,
     },
     plan::{Plan, Status},
@@ -16,15 +16,11 @@ use contracts::{
     time::Timestamp,
 };
 
-/// The most comments that a reader is shown. All of them are in the trace.
-const COMMENTS_MAX: usize = 50;
-
 /// The progress of the steps of one execution, computed from its events.
 #[derive(Debug, Default)]
 pub struct Progress {
     steps: BTreeMap<StepId, Moves>,
     paused: Option<Pause>,
-    comments: Vec<Comment>,
     /// The time since which no step begins any more.
     stopped_at: Option<Timestamp>,
 }
@@ -117,16 +113,6 @@ impl Progress {
                 });
             }
             Event::Resumed(_) => self.paused = None,
-            Event::ExecutionCommented(it) => {
-                if self.comments.len() >= COMMENTS_MAX {
-                    self.comments.remove(0);
-                }
-                self.comments.push(Comment {
-                    by: it.by.id.clone(),
-                    at: it.commented_at,
-                    text: it.text.clone(),
-                });
-            }
             Event::ExecutionStopping(it) => self.stopped_at = Some(it.stopping_at),
             Event::ExecutionFailed(it) => {
                 self.stopped_at.get_or_insert(it.failed_at);
@@ -142,7 +128,6 @@ impl Progress {
             .paused
             .clone()
             .filter(|_| record.status == Status::Paused);
-        record.comments = (!self.comments.is_empty()).then(|| self.comments.clone());
         for step in record.steps.iter_mut().flatten() {
             let Some(moves) = self.steps.get(&step.id) else {
                 continue;

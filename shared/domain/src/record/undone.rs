@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use contracts::{ids::StepId, manifest::Effect};
 
-use crate::execution::{Known, Step, StepState};
+use crate::execution::{Known, StepState};
 
 /// The steps that change something and that nothing undoes. `None` for a plan that undoes nothing.
 pub(super) fn never(known: &Known) -> Option<Vec<StepId>> {
@@ -28,6 +28,13 @@ pub(super) fn never(known: &Known) -> Option<Vec<StepId>> {
     (!never.is_empty()).then_some(never)
 }
 
+/// The compensations that a failed execution has not finished.
+pub(super) fn unfinished(known: &Known) -> Option<Vec<StepId>> {
+    let run = known.run().filter(|_| known.is_ended())?;
+    let steps: Vec<StepId> = run.unfinished_compensations().cloned().collect();
+    (!steps.is_empty()).then_some(steps)
+}
+
 /// Says which step was done and could not be undone, and why.
 pub(super) fn in_vain(known: &Known) -> Option<String> {
     let steps = known.steps()?;
@@ -38,29 +45,15 @@ pub(super) fn in_vain(known: &Known) -> Option<String> {
         if was_done {
             return Some(format!(
                 "step `{id}` was done, and not undone: {}",
-                why_not(step)?
+                step.why_not_done()?
             ));
         }
-        let why = why_not(step).filter(|_| !undone.doubts.is_empty() && !undone.undone)?;
+        let why = step
+            .why_not_done()
+            .filter(|_| !undone.doubts.is_empty() && !undone.undone)?;
         Some(format!(
-            "step `{id}` was not undone, so reverse it manually if it took effect: {why}"
+            "step `{id}` was not undone, and may have taken effect: {why}"
         ))
     });
     undoing.next()
-}
-
-fn why_not(step: &Step) -> Option<String> {
-    match &step.state {
-        StepState::Skipped { reason } => Some(reason.to_string()),
-        StepState::Failed { code, message, .. } => Some(match message {
-            Some(message) => format!("`{code}`: {message}"),
-            None => format!("`{code}`"),
-        }),
-        StepState::Pending
-        | StepState::Proposed { .. }
-        | StepState::Started(_)
-        | StepState::Accepted { .. }
-        | StepState::RetryWait { .. }
-        | StepState::Completed { .. } => None,
-    }
 }

@@ -255,3 +255,22 @@ pub fn faults(
     });
     refused.unwrap_or_default()
 }
+
+/// Returns how long to postpone the run for `at`, if the previous run is unfinished only because both were missed.
+///
+/// A missed run waits for at most one interval of the schedule. A run that takes longer would have caused the next
+/// one to be skipped without any outage. The delay grows with the time waited, from one second to one minute.
+pub fn catch_up_delay(
+    previous: &Execution,
+    timing: &Timing,
+    at: Timestamp,
+    now: Timestamp,
+) -> Option<u64> {
+    let began = previous
+        .known()
+        .filter(|it| !it.is_ended())?
+        .intent
+        .received_at;
+    let (interval, waited) = (timing.after(at)?.since_ms(at), now.since_ms(began));
+    (began >= at && waited < interval).then(|| (waited / 4).clamp(1000, 60_000))
+}

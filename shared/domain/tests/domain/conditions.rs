@@ -315,7 +315,7 @@ fn a_plan_records_its_conditions_and_others_keep_their_bytes() {
         "{text}"
     );
     assert!(
-        text.contains(r#""when":{"cel":"steps.a.output","engine":1}"#),
+        text.contains(r#""when":{"cel":"steps.a.output","engine":2}"#),
         "{text}"
     );
     let first = canonical::to_bytes(&plan.steps[0]).unwrap();

@@ -88,6 +88,8 @@ fn corrected_inputs_are_judged_and_voted_on_anew() {
         .when_woken(1)
         .then(["a blocked"])
         .when_approved("a", "ann")
+        .then_refused("REQUESTER_CANNOT_APPROVE")
+        .when_approved("a", "bob")
         .when_woken(1)
         .then(["a started #1"]);
     let run = world.known().run().unwrap();
@@ -97,7 +99,7 @@ fn corrected_inputs_are_judged_and_voted_on_anew() {
         .plan
         .step(&"a".parse().unwrap())
         .unwrap();
-    let inputs = domain::execution::steps::inputs(run, planned).unwrap();
+    let inputs = world.known().effective_of(planned).inputs().unwrap();
     assert_eq!(inputs, json!({ "value": 5 }));
     let summary = &record::record(world.known()).steps.unwrap()[0];
     assert_eq!(summary.corrected.as_ref().unwrap().reason, "too much");
@@ -107,7 +109,7 @@ fn corrected_inputs_are_judged_and_voted_on_anew() {
 fn only_who_may_vote_corrects_and_only_with_inputs_that_fit() {
     let blocked = || given(&[step("a")]).says("a", assist()).driven();
     let refused = |by, inputs: Value| corrected(blocked(), by, &inputs).1.unwrap_err();
-    expect!["who asked for it cannot vote on it; another person has to"]
+    expect!["the requester cannot vote on their own request: another approver must"]
         .assert_eq(&refused("sam", json!({})));
     expect!["`eve` may not vote on this step"].assert_eq(&refused("eve", json!({})));
     let with_reference = json!({ "value": { "$from": "/steps/b/output" } });
@@ -247,7 +249,7 @@ fn failed_by_people() -> World {
 }
 
 #[test]
-fn nobody_goes_on_from_what_undoes_a_step() {
+fn a_retry_from_a_compensation_resumes_the_rollback() {
     let mut undone = step("a");
     undone["compensate"] = json!({ "uses": "ops/act" });
     let mut world = given(&[undone, after("b", &["a"])])
@@ -260,9 +262,8 @@ fn nobody_goes_on_from_what_undoes_a_step() {
         .when_rejected("a-undo", "ann")
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
-    expect!["the plan has no step `a-undo`"]
-        .assert_eq(&retried(&mut world, &[], Some("a-undo"), &json!({})).unwrap_err());
-    assert_eq!(world.known().status(), Status::Failed);
+    retried(&mut world, &[], Some("a-undo"), &json!({})).unwrap();
+    assert_eq!(world.known().status(), Status::Stopping);
 }
 
 #[test]

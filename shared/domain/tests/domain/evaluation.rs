@@ -24,7 +24,7 @@ fn decide(condition: &str, output: &Value) -> Result<bool, String> {
 const DECIDED: &[(&str, bool)] = &[
     ("o.n == 3 && o.n < 3.5 && 2.5 < o.n && o.n != 4", true),
     (
-        "o.n + 4 == 7 && o.n * 2 - 1 == 5 && o.n / 2 == 1 && o.n % 2 == 1",
+        "o.n + 4 == 7 && o.n * 2 - 1 == 5 && o.n / 2 == 1.5 && int(o.n) / 2 == 1 && 3 / 2 == 1 && o.n % 2 == 1",
         true,
     ),
     ("-o.n == -3 && o.f * 2.0 == 5.0 && o.f / 0.5 == 5.0", true),
@@ -308,3 +308,14 @@ const PARTS: &[&str] = &[
     "params.p",
     "@",
 ];
+
+#[test]
+fn json_numbers_are_divided_as_doubles_from_engine_two_on() {
+    let output = json!({ "errors": 30, "total": 100 });
+    let decided = [1, 2].map(|engine| {
+        let condition = json!({ "cel": "steps.a.output.errors / steps.a.output.total < 0.05", "engine": engine });
+        let given = |_: &_| Some(domain::binding::Given::Output(&output));
+        domain::condition::holds(&serde_json::from_value(condition).unwrap(), given)
+    });
+    assert_eq!(decided, [Ok(true), Ok(false)]);
+}

@@ -257,5 +257,5 @@ fn a_judgement_names_the_policy_it_was_given_by() {
         .catalogue(|shop| shop.activate("other"))
         .when(Input::Verifier);
     let judgement = world.step("b").judgement.as_ref().unwrap();
-    assert_eq!(judgement.policy_version, Some(policy("other")));
+    assert_eq!(judgement.event.policy_version, Some(policy("other")));
 }

@@ -221,7 +221,7 @@ fn nobody_undoes_unasked_what_may_not_have_been_done() {
         .then(["a-undo blocked"]);
     let steps = record::record(world.known()).steps.unwrap();
     let reason = &steps[1].approval.as_ref().unwrap().reason;
-    expect!["step `a`, which it undoes, may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened (the error was: “no answer within the time of the step”); a human says whether there is something to undo"]
+    expect!["step `a`, which it undoes, may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened (the error was: “no answer within the time of the step”); an approver decides whether to compensate"]
         .assert_eq(reason);
     let world = world
         .when_approved("a-undo", "ann")

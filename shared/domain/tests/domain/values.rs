@@ -147,7 +147,7 @@ fn plain_data_stay_as_they_are() {
     let world = given(&[taking(&json!({ "filter": { "$literal": filter } }))]).driven();
     let planned = &world.known().compiled().unwrap().plan.steps[0];
     assert!(!planned.has_bindings() && planned.needs.is_empty());
-    let given = domain::execution::steps::inputs(world.known().run().unwrap(), planned);
+    let given = world.known().effective_of(planned).inputs();
     assert_eq!(given, Ok(json!({ "filter": filter })));
 }
 

@@ -152,6 +152,7 @@ impl JetStreamJournal {
             append_deadline: self.append_deadline,
             groups: self.groups.clone(),
             pipelines: self.pipelines,
+            stores_budgets: self.stores_budgets,
             reading: Arc::clone(&self.reading),
             time: Arc::clone(&self.time),
             outside: Arc::clone(&self.outside),

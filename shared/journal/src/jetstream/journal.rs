@@ -34,6 +34,7 @@ pub struct JetStreamJournal {
     pub(super) groups: Option<Arc<Groups>>,
     /// True if the events of one decision may be sent as one pipeline.
     pub(super) pipelines: bool,
+    pub(super) stores_budgets: bool,
     /// Permits for pending answers to reads.
     pub(super) reading: Arc<Semaphore>,
     pub(super) time: Arc<BrokerTime>,
@@ -49,6 +50,7 @@ impl JetStreamJournal {
         let Log {
             window,
             pipelines,
+            stores_budgets,
             forgetful,
         } = settings::verify(&link, options.streams).await?;
         let groups = match options.durability {
@@ -69,6 +71,7 @@ impl JetStreamJournal {
             link,
             groups,
             pipelines,
+            stores_budgets,
             reading: Arc::new(Semaphore::new(PAGES_AT_ONCE as usize)),
             count: options.streams,
             window,

@@ -411,6 +411,47 @@ impl JetStreamJournal {
         &self,
         aggregate: &AggregateId,
     ) -> Result<Option<(Position, Head)>, LoadError> {
+        let last = self.last_of(aggregate).await?;
+        Ok(last.map(|(position, event)| (position, event.head())))
+    }
+
+    pub(super) async fn latest_of(
+        &self,
+        aggregate: &AggregateId,
+        count: usize,
+    ) -> Result<Vec<Recorded>, LoadError> {
+        let Some((Position { stream, .. }, last)) = self.last_of(aggregate).await? else {
+            return Ok(Vec::new());
+        };
+        let name = stream.name();
+        let earlier = (1..last.version()).rev().take(count.saturating_sub(1));
+        let earlier = earlier.map(async |version| {
+            let filter = aggregate.version_filter(version);
+            patiently(READ_PATIENCE, || self.last_message(&name, &filter)).await
+        });
+        let earlier = futures::future::try_join_all(earlier).await;
+        let earlier =
+            earlier.map_err(|error| Unavailable::new(format!("load `{aggregate}`"), error))?;
+        let mut entries = Vec::new();
+        for (sequence, raw) in earlier.into_iter().map_while(|live| live) {
+            entries.push(self.entry(Position { stream, sequence }, raw).await?);
+        }
+        let earlier = decoded(entries)?.into_iter().rev().map(|(_, event)| event);
+        let events: Vec<Recorded> = earlier.chain([last]).collect();
+        let first = events.first().map(Recorded::head);
+        crate::history::check_after(first.as_ref(), events.iter().skip(1)).map_err(|fault| {
+            LoadError::Corrupt {
+                aggregate: aggregate.clone(),
+                fault,
+            }
+        })?;
+        Ok(events)
+    }
+
+    async fn last_of(
+        &self,
+        aggregate: &AggregateId,
+    ) -> Result<Option<(Position, Recorded)>, LoadError> {
         let stream = self.count.stream_of(aggregate);
         let mut head = self.leader_head(aggregate, stream).await?;
         if head.is_none() && is_archived(stream) {
@@ -424,10 +465,7 @@ impl JetStreamJournal {
         };
         let position = Position { stream, sequence };
         let entry: Entry = self.entry(position, raw).await?;
-        let events = decoded(vec![entry])?;
-        Ok(events
-            .first()
-            .map(|(position, event)| (*position, event.head())))
+        Ok(decoded(vec![entry])?.pop())
     }
 }
 

@@ -195,6 +195,8 @@ pub(super) struct Log {
     pub window: WindowSize,
     /// True if the events of one decision may be sent as one pipeline.
     pub pipelines: bool,
+    /// False until [`install`] has upgraded a log of an earlier release.
+    pub stores_budgets: bool,
     /// The version of a server that may lose fsynced data in a power cut, if there is one.
     pub forgetful: Option<String>,
 }
@@ -207,6 +209,12 @@ pub(super) async fn verify(link: &Link, count: StreamCount) -> Result<Log, Conne
     let pipelines = |id: StreamId| found.get(&id.name())?.get(PIPELINES)?.as_bool();
     let mut of_log = count.streams().into_iter();
     let pipelines = of_log.all(|id| pipelines(id) == Some(true));
+    let is_older = |it: &Stream| {
+        found
+            .get(&it.name)
+            .is_some_and(|found| it.lacks_budgets(found))
+    };
+    let stores_budgets = !all_streams(count).iter().any(is_older);
     let archive = found.get(ARCHIVE).and_then(|found| found.get("metadata"));
     let window = archive.and_then(|metadata| metadata.get(ARCHIVE_WINDOW));
     let window = window.and_then(Value::as_str);
@@ -219,6 +227,7 @@ pub(super) async fn verify(link: &Link, count: StreamCount) -> Result<Log, Conne
     let known = known.map(|window| Log {
         window,
         pipelines,
+        stores_budgets,
         forgetful: versions.find(|version| !keeps_all(version)),
     });
     known.ok_or_else(|| {

@@ -1,7 +1,6 @@
 //! The state that a real broker would hold.
 
 mod archived;
-mod spent;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,7 +24,6 @@ use crate::{
     history::Read,
     layout::StreamCount,
     request::Incoming,
-    spent::Spent,
     stored::{Entry, Raw},
     timer::Timer,
     turn::Turn,
@@ -51,10 +49,7 @@ pub(super) struct State {
     /// The last purged sequence of each stream.
     purged: BTreeMap<StreamId, u64>,
     pub objects: BTreeMap<Digest, Bytes>,
-    /// Totals of limits, each with the instant when its time is over.
-    pub spent: BTreeMap<(WorkspaceId, Digest), (Timestamp, Spent)>,
-    /// The number of totals that were ever stored.
-    spendings: u64,
+
     /// Armed timers by slot. Arming a slot again replaces its timer.
     armed: BTreeMap<String, Armed>,
     /// Fired timers that are not acknowledged, numbered in the order of firing.
@@ -158,8 +153,6 @@ impl State {
             archived: BTreeMap::new(),
             purged: BTreeMap::new(),
             objects: BTreeMap::new(),
-            spent: BTreeMap::new(),
-            spendings: 0,
             armed: BTreeMap::new(),
             fired: BTreeMap::new(),
             timers_fired: 0,
@@ -185,8 +178,6 @@ impl State {
     pub fn advance(&mut self, to: Timestamp) -> bool {
         let before = self.now;
         self.now = self.now.max(to);
-        let now = self.now;
-        self.spent.retain(|_, (until, _)| *until > now);
         let again = self
             .consumers
             .values()

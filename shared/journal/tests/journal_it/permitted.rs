@@ -23,7 +23,6 @@ use journal::{
     jetstream::{Archiver, ConnectOptions, InstallOptions, JetStreamJournal, install},
     permissions::{self, OPERATOR, Permissions, SERVERS_QUESTION, caller_name, inbox_prefix},
     request::{Reply, Request, skill_subject},
-    spent::Spending,
     tail::Scope,
     timer::Timer,
     turn::{Turn, TurnState},
@@ -269,17 +268,7 @@ async fn a_service_can_do_all_that_is_its_own() {
 
         if service == Service::Verifier {
             let count = Digest::of(b"refunds");
-            let spending = Spending {
-                count,
-                after: 0,
-                total: "1".into(),
-                kept: Duration::from_hours(1),
-            };
-            journal.spend(&acme(), &spending).await.unwrap();
-            for read in [Read::Nearest, Read::Confirmed] {
-                let found = journal.spent(&acme(), &[count], read).await.unwrap();
-                assert_eq!(found[&count].total, spending.total);
-            }
+            assert!(journal.spent(&acme(), &[count]).await.unwrap().is_empty());
         }
         if service != Service::Projector {
             for (purpose, _) in wakes(service) {

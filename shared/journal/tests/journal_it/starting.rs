@@ -322,3 +322,37 @@ async fn an_older_log_is_changed_once_it_is_installed_again() {
     let again = install(&options, asked()).await.unwrap();
     assert_eq!(again, as_it_has_to_be(1));
 }
+
+#[tokio::test]
+async fn install_adds_the_subjects_of_budgets_to_an_older_log() {
+    const LOG: &str = "CONTROL_PLANE_00";
+    let server = NatsServer::start(ServerOptions::default()).await;
+    let client = server.client().await;
+    let options = ConnectOptions::new(server.url(), "verifier");
+    install(&options, InstallOptions::new(count(2)))
+        .await
+        .unwrap();
+    let mut config = settings(&client, LOG).await;
+    let subjects = config["subjects"].as_array_mut().unwrap();
+    subjects.retain(|it| !it.as_str().unwrap().contains(".budget."));
+    let update = format!("$JS.API.STREAM.UPDATE.{LOG}");
+    client
+        .request(update, config.to_string().into())
+        .await
+        .unwrap();
+    let options = ConnectOptions {
+        streams: count(2),
+        ..options
+    };
+    let stores_budgets = async || {
+        JetStreamJournal::connect(&options)
+            .await
+            .unwrap()
+            .stores_budgets()
+    };
+    assert!(!stores_budgets().await);
+
+    let installed = install(&options, InstallOptions::new(count(2))).await;
+    assert_eq!(installed.unwrap().changed, [LOG]);
+    assert!(stores_budgets().await);
+}

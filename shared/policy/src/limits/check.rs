@@ -8,7 +8,7 @@ use contracts::{
     limit::{InputType, Limit},
 };
 
-use super::{ACTOR, CURRENCY, SKILL, window};
+use super::{BUILT_IN_KEYS, window};
 use crate::{dependence::InputFact, fault::Fault};
 
 /// The most limits in a bundle. Each that covers a step is read and written before the step starts.
@@ -51,7 +51,7 @@ pub(crate) fn findings(
         add(Fault::TimeZone { name }, "/timeZone".to_owned());
     }
     for name in bundle.inputs.keys() {
-        if !is_identifier(name) || [ACTOR, SKILL, CURRENCY].contains(&name.as_str()) {
+        if !is_identifier(name) || BUILT_IN_KEYS.contains(&name.as_str()) {
             let name = name.clone();
             add(
                 Fault::InputName { name: name.clone() },
@@ -79,7 +79,7 @@ pub(crate) fn findings(
             }
         }
         for (index, by) in limit.by.iter().enumerate() {
-            let is_usual = [ACTOR, SKILL, CURRENCY].contains(&by.as_str());
+            let is_usual = BUILT_IN_KEYS.contains(&by.as_str());
             if !is_usual && !bundle.inputs.contains_key(by) {
                 let by = by.chars().take(200).collect();
                 add(Fault::LimitBy { by }, format!("{path}/by/{index}"));

@@ -7,7 +7,6 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     bundle::Bundle,
-    canonical::Digest,
     facts::{Facts, StepFacts},
     ids::{ExecutionId, StepId},
     limit::{LimitStanding, Window},
@@ -16,8 +15,8 @@ use contracts::{
 };
 use domain::execution::steps::Leave;
 
-use super::{total::Taker, window};
-use crate::{engine::Engine, judge, verifier::ledger::Ledger};
+use super::window;
+use crate::{engine::Engine, judge, verifier::forecast::Forecast};
 
 /// A step as the record has it.
 #[derive(Debug, Clone)]
@@ -40,9 +39,8 @@ pub type Standings = BTreeMap<(ExecutionId, StepId), BTreeMap<String, LimitStand
 pub fn span(bundle: &Bundle, from: Timestamp, to: Timestamp) -> Option<(Timestamp, Timestamp)> {
     let longest = bundle.limits.values().map(|limit| limit.per).max()?;
     let longest = longest.max(Window::Day);
-    let zone = bundle.time_zone.as_deref().and_then(window::zone);
-    let zone = zone.unwrap_or_default();
-    let next = window::begin(zone, longest, to).plus_ms(window::kept_ms(longest));
+    let zone = &window::zone_of(bundle);
+    let next = window::begin(zone, longest, to).plus_ms(window::longest_ms(longest));
     let begin = |at| window::begin(zone, longest, at);
     Some((begin(from), begin(next)))
 }
@@ -51,11 +49,16 @@ pub fn span(bundle: &Bundle, from: Timestamp, to: Timestamp) -> Option<(Timestam
 pub fn standings(engine: &Engine, mut steps: Vec<PastStep>) -> Standings {
     steps.retain(|step| engine.covering(&step.facts).next().is_some());
     steps.sort_by(|a, b| (a.at, a.execution, &a.id).cmp(&(b.at, b.execution, &b.id)));
-    let mut ledger = Ledger::from_nothing();
+    let mut forecast = Forecast::default();
     let mut standings = Standings::new();
     for step in steps {
         let PastStep { plan, at, .. } = &step;
-        let facts = ledger.step(engine, &plan.actor, step.facts.clone(), *at, None, None);
+        // The recorded totals are those of the bundle that was active.
+        let unlimited = StepFacts {
+            limits: BTreeMap::new(),
+            ..step.facts.clone()
+        };
+        let facts = forecast.predict(engine, &plan.actor, unlimited, *at);
         let verdict = judge::judge_finally(engine, plan, &step.id, &facts);
         // People who agreed are taken to agree again. What only policy kept from starting would have started.
         let leave = match verdict.verdict {
@@ -67,8 +70,7 @@ pub fn standings(engine: &Engine, mut steps: Vec<PastStep>) -> Standings {
             Verdict::Autonomous | Verdict::Assist | Verdict::Blocked => None,
         };
         if let Some(leave) = leave {
-            let taker = Taker::new(step.execution, &step.id, Digest::of(b""), 0);
-            ledger.take(engine, &plan.actor, &facts, *at, &taker, leave);
+            forecast.assume(engine, &plan.actor, &facts, *at, leave);
         }
         standings.insert((step.execution, step.id), facts.limits);
     }
@@ -91,9 +93,8 @@ impl Engine {
             None if is_covered => return None,
             None => BTreeMap::new(),
         };
-        let time = self.reads_time(&step);
         Some(StepFacts {
-            time: time.then(|| window::local_time(self.zone, at)),
+            time: self.time_for(&step, at),
             limits,
             ..step
         })

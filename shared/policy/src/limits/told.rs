@@ -62,7 +62,7 @@ fn standing(
     limit: &Limit,
     actor: &Actor,
     step: &StepFacts,
-    LimitStanding { window, tally }: &LimitStanding,
+    LimitStanding { window, tally, .. }: &LimitStanding,
 ) -> String {
     let of = match limit.of.len() {
         1 => format!("`{}`", step.action),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
+    canonical::Digest,
     event::Event,
     events::{
         planner::PlanCompiled,
@@ -21,19 +22,19 @@ use domain::{
     },
 };
 
-use super::{Judge, forecast, ledger::Ledger};
-use crate::{
-    ENGINE_VERSION, facts, judge,
-    limits::total::{Taker, Totals, Untold},
+use super::{
+    Judge, forecast,
+    ledger::{self, Budgets, Ledger, MissingBudgets},
+    payments,
 };
+use crate::{ENGINE_VERSION, engine::Engine, facts, judge};
 
-/// The verdicts that an execution asks for, and the totals of limits that they change.
+/// The next events of an execution, and those of its budgets.
 #[derive(Debug)]
 pub struct Decision {
     pub events: Vec<Event>,
-    /// Stored before the events, each only if nobody has changed it since it was read. Otherwise two verdicts
-    /// could both take the last of a limit.
-    pub totals: Totals,
+    /// Each with the id of its budget. They are stored first. If one conflicts, everything is decided again.
+    pub budget_updates: Vec<(Digest, Event)>,
 }
 
 /// A verdict that is on record and is given again. What it found in other places than the log and the
@@ -75,22 +76,24 @@ impl<'a> Record<'a> {
 }
 
 impl Judge {
-    /// The verdicts that `state` asks for. If they rest on limits whose totals are not among `totals`, nothing
-    /// is decided, and the error names them.
+    /// The next verdict that `state` requires. If it depends on budgets that are not among `budgets`, nothing is
+    /// decided, and the error names them.
     pub fn execution(
         &self,
         state: &Execution,
         catalogue: &Catalogue,
         now: Timestamp,
-        totals: &Totals,
-    ) -> Result<Decision, Untold> {
-        let mut ledger = Ledger::new(totals);
-        if let Some(known) = state.known() {
-            self.release(known, catalogue, &mut ledger);
+        budgets: &Budgets,
+    ) -> Result<Decision, MissingBudgets> {
+        let mut ledger = Ledger::new(budgets);
+        for step in state.known().into_iter().flat_map(Known::effective_steps) {
+            ledger.release(step, now);
         }
         let events = self.judged(state, catalogue, now, Record::Nothing, &mut ledger);
-        let totals = ledger.changed()?;
-        Ok(Decision { events, totals })
+        Ok(Decision {
+            events,
+            budget_updates: ledger.finish()?,
+        })
     }
 
     /// Judges again for a verdict that is on record, with the time and the limits that it was given on. For a
@@ -105,19 +108,6 @@ impl Judge {
     ) -> Vec<Event> {
         let mut ledger = Ledger::default();
         self.judged(state, catalogue, now, Record::of(recorded), &mut ledger)
-    }
-
-    /// Subtracts the execution's released reservations from the totals that still contain them.
-    fn release(&self, known: &Known, catalogue: &Catalogue, ledger: &mut Ledger) {
-        for (id, step) in known.steps().into_iter().flatten() {
-            if let Some((number, verdict)) = step.reservations.released()
-                && let Some(judged) = known.judged()
-                && let Some(engine) = self.active(&known.workspace, catalogue)
-            {
-                let taker = Taker::new(known.id, id, verdict.inputs_digest, number);
-                ledger.release(&engine, &judged.verdict.facts.actor, verdict, &taker);
-            }
-        }
     }
 
     fn judged(
@@ -139,9 +129,10 @@ impl Judge {
         };
         match verification::question(state) {
             Question::Plan(compiled) => judging.plan(compiled, record.plan(), ledger),
-            Question::Steps(proposed) => proposed
-                .iter()
-                .map(|proposed| judging.step(proposed, record.step(proposed), ledger))
+            // One at a time: another writer may come first, and all later verdicts would be wasted.
+            Question::Steps(proposed) => (proposed.first())
+                .and_then(|first| judging.step(first, record.step(first), ledger))
+                .into_iter()
                 .collect(),
             Question::Reject(judged) => vec![verification::plan_rejected(
                 known,
@@ -194,10 +185,15 @@ impl Judging<'_> {
             ) {
                 Ok(facts) => {
                     let engine = judge.active(&known.workspace, catalogue);
-                    let mut facts = ledger.plan(engine.as_deref(), as_recorded(facts), now, record);
-                    if let (Some(engine), Some(scratch)) = (&engine, ledger.scratch()) {
-                        let plan = &compiled.plan;
-                        forecast::accumulate(engine, scratch, known.id, plan, &mut facts, now);
+                    let mut facts = as_recorded(facts);
+                    if let Some(engine) = &engine {
+                        facts = with_budgets(engine, facts, record, ledger, now);
+                        if !ledger.is_complete() {
+                            return Vec::new();
+                        }
+                        if record.is_none() {
+                            forecast::accumulate(engine, &compiled.plan, &mut facts, now);
+                        }
                     }
                     let judgement = judge::judge_plan(engine.as_deref(), &facts, &compiled.plan);
                     PlanAnswer {
@@ -224,12 +220,13 @@ impl Judging<'_> {
         verification::plan_verified(known, compiled, answer, &basis, now)
     }
 
+    /// Returns `None` if a budget has to be loaded first.
     fn step(
         &self,
         proposed: &Proposed<'_>,
         record: Option<&StepJudged>,
         ledger: &mut Ledger,
-    ) -> Event {
+    ) -> Option<Event> {
         let Self {
             judge,
             known,
@@ -254,28 +251,29 @@ impl Judging<'_> {
                 let facts = proposed.planned.clone();
                 let verdict = blocked(unresolved.to_string());
                 let counts = BTreeSet::new();
-                return verification::step_judged(
+                return Some(verification::step_judged(
                     known, proposed, facts, verdict, counts, &basis, now,
-                );
+                ));
             }
         };
-        let facts = match record.filter(|event| event.engine_version != ENGINE_VERSION) {
+        let mut facts = match record.filter(|event| event.engine_version != ENGINE_VERSION) {
             Some(event) => facts::step_as_recorded(facts, &event.facts),
             None => facts,
         };
         let engine = judge.active(&known.workspace, catalogue);
         let actor = &judged.verdict.facts.actor;
-        let taker = Taker::new(
-            known.id,
-            proposed.step,
-            proposed.inputs_digest,
-            proposed.reservation(),
-        );
-        let recorded = record.map(|event| &event.facts);
-        let facts = match &engine {
-            Some(engine) => ledger.step(engine, actor, facts, now, Some(&taker), recorded),
-            None => facts,
+        let step = known.effective(proposed.step)?;
+        if known.rules.sum_current_amounts() && !facts.undoes {
+            facts.other_payments = payments::besides(known, proposed.step, catalogue);
+        }
+        let mut facts = match (&engine, record) {
+            (Some(engine), Some(event)) => ledger::as_recorded(engine, facts, &event.facts),
+            (Some(engine), None) => ledger.read((engine, actor), facts, Some(step), now),
+            (None, _) => facts,
         };
+        if !ledger.is_complete() {
+            return None;
+        }
         let verdict = judge::judge_step(
             engine.as_deref(),
             &judged.verdict.facts,
@@ -283,12 +281,38 @@ impl Judging<'_> {
             &facts,
             proposed.provisional,
         );
-        let counts = match (&engine, proposed.leave(&verdict)) {
-            (Some(engine), Some(leave)) => ledger.take(engine, actor, &facts, now, &taker, leave),
-            (Some(_) | None, _) => BTreeSet::new(),
-        };
-        verification::step_judged(known, proposed, facts, verdict, counts, &basis, now)
+        let leave = proposed.leave(&verdict);
+        let mut counts = BTreeSet::new();
+        if let Some(engine) = &engine {
+            ledger.settle((engine, actor), (step, &mut facts), leave, now);
+            let limits = engine.covering(&facts).filter(|(name, limit)| {
+                facts.limits.contains_key(*name)
+                    && leave.is_some_and(|it| ledger::counts_in(limit, it))
+            });
+            counts.extend(limits.map(|(name, _)| name.clone()));
+        }
+        Some(verification::step_judged(
+            known, proposed, facts, verdict, counts, &basis, now,
+        ))
     }
+}
+
+/// Adds to each step of a plan the totals that it would lead to if it were the next to start.
+fn with_budgets(
+    engine: &Engine,
+    mut facts: Facts,
+    record: Option<&PlanVerified>,
+    ledger: &mut Ledger,
+    now: Timestamp,
+) -> Facts {
+    for (id, step) in std::mem::take(&mut facts.steps) {
+        let step = match record.and_then(|event| event.facts.steps.get(&id)) {
+            Some(recorded) => ledger::as_recorded(engine, step, recorded),
+            None => ledger.read((engine, &facts.actor), step, None, now),
+        };
+        facts.steps.insert(id, step);
+    }
+    facts
 }
 
 fn basis<'a>(

@@ -3,55 +3,96 @@
 //! A plan that runs adds up only the steps that start at once, because later steps may fall into another
 //! window. A preview also adds up the steps that certainly follow, and assumes that approvers agree.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
-    facts::Facts,
-    ids::ExecutionId,
+    facts::{Actor, Facts, StepFacts},
+    limit::{LimitStanding, Tally},
     plan::{Mode, Plan, PlanStep, Verdict},
     time::Timestamp,
 };
 use domain::execution::steps::{Leave, ends_by_itself};
 
-use super::ledger::Ledger;
-use crate::{
-    engine::Engine,
-    judge,
-    limits::total::{Taker, moves_unknown},
-};
+use super::ledger::counts_in;
+use crate::{engine::Engine, judge};
+
+/// Totals that steps would lead to. Nothing of them is stored.
+#[derive(Default)]
+pub(crate) struct Forecast(BTreeMap<Digest, Tally>);
+
+impl Forecast {
+    /// Adds the time to a step's facts, and the totals that it would lead to. A total that the forecast has not
+    /// changed stays as the facts have it, or else starts at zero.
+    pub fn predict(
+        &self,
+        engine: &Engine,
+        actor: &Actor,
+        step: StepFacts,
+        now: Timestamp,
+    ) -> StepFacts {
+        let standings = engine.slots(actor, &step, now).map(|(slot, _)| {
+            let total = self.0.get(&slot.digest);
+            let known = step.limits.get(&slot.name).filter(|_| total.is_none());
+            let standing = known.cloned().unwrap_or_else(|| LimitStanding {
+                window: slot.window,
+                tally: total.cloned().unwrap_or_default().plus(&step.share()),
+                source: None,
+            });
+            (slot.name, standing)
+        });
+        StepFacts {
+            limits: standings.collect(),
+            time: engine.time_for(&step, now),
+            ..step
+        }
+    }
+
+    /// Assumes that a step starts, with the facts that [`Self::predict`] returned.
+    pub fn assume(
+        &mut self,
+        engine: &Engine,
+        actor: &Actor,
+        step: &StepFacts,
+        now: Timestamp,
+        leave: Leave,
+    ) {
+        for (slot, limit) in engine.slots(actor, step, now) {
+            if let Some(standing) = step
+                .limits
+                .get(&slot.name)
+                .filter(|_| counts_in(limit, leave))
+            {
+                self.0.insert(slot.digest, standing.tally.clone());
+            }
+        }
+    }
+}
 
 /// Updates the budget totals in `facts`, so that each predictable step includes those before it.
-pub(super) fn accumulate(
-    engine: &Engine,
-    mut ledger: Ledger,
-    execution: ExecutionId,
-    plan: &Plan,
-    facts: &mut Facts,
-    now: Timestamp,
-) {
+pub(super) fn accumulate(engine: &Engine, plan: &Plan, facts: &mut Facts, now: Timestamp) {
     let is_preview = facts.mode == Mode::Observe;
     let mut steps = predictable(plan, is_preview);
     steps.retain(|it| {
         let step = facts.steps.get(&it.id);
-        step.is_some_and(|step| !step.limits.is_empty() && !moves_unknown(step))
+        step.is_some_and(|step| !step.limits.is_empty() && !step.share().unsummed)
     });
     if steps.len() < 2 {
         return;
     }
+    let mut forecast = Forecast::default();
     for planned in steps {
         let Some(step) = facts.steps.get(&planned.id).cloned() else {
             continue;
         };
-        let step = ledger.step(engine, &facts.actor, step, now, None, None);
+        let step = forecast.predict(engine, &facts.actor, step, now);
         facts.steps.insert(planned.id.clone(), step.clone());
         let leave = match judge::first(Some(engine), facts, planned).verdict {
             Verdict::Autonomous => Leave::Policy,
             Verdict::Assist if is_preview => Leave::People,
             Verdict::Assist | Verdict::Blocked => continue,
         };
-        let taker = Taker::new(execution, &planned.id, Digest::of(b""), 0);
-        ledger.take(engine, &facts.actor, &step, now, &taker, leave);
+        forecast.assume(engine, &facts.actor, &step, now, leave);
     }
 }
 

@@ -1,205 +1,207 @@
-//! The limits that a decision looks at and takes from.
+//! The budgets that one decision reads and changes.
 //!
-//! The verdict on a plan only looks. The verdict that lets a step start takes, so what people do not approve
-//! never counts. A step that was never sent is released when its run fails.
+//! The verdict on a plan only reads them. The verdict that allows a step to start reserves its share, so a step
+//! that approvers reject never counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
-    events::verifier::{PlanVerified, StepJudged},
-    facts::{Actor, Facts, StepFacts},
-    limit::LimitStanding,
+    event::Event,
+    events::verifier::StepJudged,
+    facts::{Actor, StepFacts},
+    limit::{BudgetVersion, Limit, LimitStanding, Reservation},
     time::Timestamp,
 };
-use domain::execution::steps::Leave;
-
-use crate::{
-    engine::Engine,
-    limits::{
-        Slot,
-        total::{Taker, Total, Totals, Untold},
-        window,
-    },
+use domain::{
+    budget::{Budget, Label},
+    execution::{EffectiveStep, steps::Leave},
 };
+
+use crate::{engine::Engine, limits::Slot};
+
+/// Budgets by their ids.
+pub type Budgets = BTreeMap<Digest, Budget>;
+
+/// The budgets to load before a decision is possible.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct MissingBudgets(pub BTreeSet<Slot>);
 
 #[derive(Default)]
 pub(crate) struct Ledger {
-    totals: Totals,
-    changed: BTreeSet<Digest>,
-    /// Counts that were asked for, and whose totals are not there.
-    untold: Untold,
-    /// True if nothing was taken where no total is known.
-    is_complete: bool,
+    budgets: Budgets,
+    missing: MissingBudgets,
+    /// The events to store, each with the id of its budget.
+    updates: Vec<(Digest, Event)>,
+}
+
+impl Slot {
+    pub fn label(&self) -> Label<'_> {
+        Label {
+            name: &self.name,
+            window: &self.window,
+        }
+    }
+}
+
+/// Returns whether a step that starts with this permission counts in the limit.
+pub(crate) fn counts_in(limit: &Limit, leave: Leave) -> bool {
+    !limit.autonomous || leave == Leave::Policy
+}
+
+/// Adds the time and the totals that a recorded verdict was given on.
+pub(crate) fn as_recorded(engine: &Engine, step: StepFacts, recorded: &StepFacts) -> StepFacts {
+    let mut limits = recorded.limits.clone();
+    limits.retain(|name, _| engine.covering(&step).any(|(covering, _)| covering == name));
+    StepFacts {
+        time: recorded.time.filter(|_| engine.reads_time(&step)),
+        limits,
+        ..step
+    }
 }
 
 impl Ledger {
-    pub fn new(totals: &Totals) -> Self {
+    pub fn new(budgets: &Budgets) -> Self {
         Self {
-            totals: totals.clone(),
+            budgets: budgets.clone(),
             ..Self::default()
         }
     }
 
-    /// A ledger that has everything which was ever taken.
-    pub fn from_nothing() -> Self {
-        Self {
-            is_complete: true,
-            ..Self::default()
+    /// Returns whether every budget that was needed so far is loaded.
+    pub fn is_complete(&self) -> bool {
+        self.missing.0.is_empty()
+    }
+
+    /// The events to store before the verdicts. Fails if a budget was missing.
+    pub fn finish(self) -> Result<Vec<(Digest, Event)>, MissingBudgets> {
+        if self.is_complete() {
+            Ok(self.updates)
+        } else {
+            Err(self.missing)
         }
     }
 
-    /// The totals that the decision changes. Fails if it needed others than it was given.
-    pub fn changed(mut self) -> Result<Totals, Untold> {
-        if !self.untold.0.is_empty() {
-            self.untold.0.sort_unstable();
-            self.untold.0.dedup();
-            return Err(self.untold);
+    fn budget(&mut self, slot: &Slot) -> Option<&mut Budget> {
+        let budget = self.budgets.get_mut(&slot.digest);
+        if budget.is_none() {
+            self.missing.0.insert(slot.clone());
         }
-        self.totals.retain(|count, _| self.changed.contains(count));
-        Ok(self.totals)
+        budget
     }
 
-    /// A copy for predictions, or `None` if totals are missing. Its changes are never stored.
-    pub fn scratch(&self) -> Option<Self> {
-        let is_loaded = self.untold.0.is_empty() && !self.totals.is_empty();
-        is_loaded.then(|| Self::new(&self.totals))
-    }
-
-    /// Adds to each step of a plan how it would stand if it were the next to start.
-    pub fn plan(
+    /// Adds the time to a step's facts, and each total as it would be with the step. If the step is `running` and
+    /// has reserved its share before, its total is that of the reservation.
+    pub fn read(
         &mut self,
-        engine: Option<&Engine>,
-        mut facts: Facts,
-        now: Timestamp,
-        record: Option<&PlanVerified>,
-    ) -> Facts {
-        let Some(engine) = engine else {
-            return facts;
-        };
-        let steps = std::mem::take(&mut facts.steps).into_iter();
-        let steps = steps.map(|(id, step)| {
-            let recorded = record.and_then(|event| event.facts.steps.get(&id));
-            let step = self.step(engine, &facts.actor, step, now, None, recorded);
-            (id, step)
-        });
-        facts.steps = steps.collect();
-        facts
-    }
-
-    /// Adds the time to a step, and how the step stands in the limits that cover it. A verdict that is on record
-    /// was given on what it recorded.
-    pub fn step(
-        &mut self,
-        engine: &Engine,
-        actor: &Actor,
+        (engine, actor): (&Engine, &Actor),
         step: StepFacts,
+        running: Option<EffectiveStep<'_>>,
         now: Timestamp,
-        taker: Option<&Taker>,
-        recorded: Option<&StepFacts>,
     ) -> StepFacts {
-        if let Some(StepFacts { time, limits, .. }) = recorded {
-            let names: BTreeSet<&String> = engine.covering(&step).map(|(name, _)| name).collect();
-            let limits = limits.iter().filter(|(name, _)| names.contains(name));
-            return StepFacts {
-                time: time.filter(|_| engine.reads_time(&step)),
-                limits: limits
-                    .map(|(name, it)| (name.clone(), it.clone()))
-                    .collect(),
-                ..step
-            };
-        }
         let mut limits = BTreeMap::new();
-        for (name, limit) in engine.covering(&step) {
-            let Ok(slot) = engine.slot(name, limit, actor, &step, now) else {
+        for (slot, _) in engine.slots(actor, &step, now) {
+            if let Some(standing) = running.and_then(|it| reserved_by_verdict(it, &slot)) {
+                limits.insert(slot.name, standing.clone());
+                continue;
+            }
+            let Some(budget) = self.budget(&slot) else {
                 continue;
             };
-            let Some(total) = self.total(&slot) else {
-                continue;
-            };
+            // A reservation without a verdict was made by a decision that was interrupted.
+            let earlier = running.and_then(|it| budget.find(&it.reservation(step.share())));
+            let (version, tally) =
+                earlier.unwrap_or_else(|| (budget.version(), budget.total().plus(&step.share())));
             let standing = LimitStanding {
                 window: slot.window,
-                tally: total.with(&step, taker),
+                tally,
+                source: Some(BudgetVersion {
+                    id: slot.digest,
+                    version,
+                }),
             };
-            limits.insert(name.clone(), standing);
+            limits.insert(slot.name, standing);
         }
-        let time = engine
-            .reads_time(&step)
-            .then(|| window::local_time(engine.zone, now));
         StepFacts {
-            time,
+            time: engine.time_for(&step, now),
             limits,
             ..step
         }
     }
 
-    /// The total of a count, including what was stored under its exact keys. Missing totals are requested.
-    fn total(&mut self, slot: &Slot) -> Option<&Total> {
-        if self.is_complete {
-            return Some(self.totals.entry(slot.digest).or_default());
-        }
-        let slots = slot.with_exact_keys().into_iter().chain([slot.clone()]);
-        let missing: Vec<Slot> = slots
-            .filter(|it| !self.totals.contains_key(&it.digest))
-            .collect();
-        if !missing.is_empty() {
-            self.untold.0.extend(missing);
-            return None;
-        }
-        let exact = slot
-            .exact
-            .and_then(|count| Some((count, self.totals.get(&count)?.clone())));
-        let total = self.totals.get_mut(&slot.digest)?;
-        if let Some((count, exact)) = exact {
-            total.merge(count, &exact);
-        }
-        Some(total)
-    }
-
-    /// Lets a step that starts count in the limits that cover it, and returns their names.
-    pub fn take(
+    /// Reserves the share of a step that has permission to start, and cites each reservation in its facts. Without
+    /// permission, it releases what an interrupted decision has reserved.
+    pub fn settle(
         &mut self,
-        engine: &Engine,
-        actor: &Actor,
-        step: &StepFacts,
+        (engine, actor): (&Engine, &Actor),
+        (step, facts): (EffectiveStep<'_>, &mut StepFacts),
+        leave: Option<Leave>,
         now: Timestamp,
-        taker: &Taker,
-        leave: Leave,
-    ) -> BTreeSet<String> {
-        let mut counts = BTreeSet::new();
-        for (name, limit) in engine.covering(step) {
-            let is_told = step.limits.contains_key(name);
-            if !is_told || (limit.autonomous && leave != Leave::Policy) {
-                continue;
-            }
-            counts.insert(name.clone());
-            let Ok(slot) = engine.slot(name, limit, actor, step, now) else {
+    ) {
+        let reservation = step.reservation(facts.share());
+        let slots: Vec<_> = engine
+            .slots(actor, facts, now)
+            .map(|(slot, limit)| (slot, leave.is_some_and(|leave| counts_in(limit, leave))))
+            .collect();
+        for (slot, counts) in slots {
+            let budget = self.budgets.get_mut(&slot.digest);
+            let Some(budget) = budget.filter(|_| reserved_by_verdict(step, &slot).is_none()) else {
                 continue;
             };
-            // A verdict that is on record has taken before.
-            if let Some(total) = self.totals.get_mut(&slot.digest)
-                && total.take(step, taker)
-            {
-                self.changed.insert(slot.digest);
+            let update = if counts {
+                budget.reserve(slot.label(), &reservation, now)
+            } else {
+                budget.release(slot.label(), &reservation, now)
+            };
+            let source = facts
+                .limits
+                .get_mut(&slot.name)
+                .and_then(|it| it.source.as_mut());
+            if let Some(source) = source.filter(|_| counts && update.is_some()) {
+                source.version = budget.version();
             }
+            self.updates
+                .extend(update.map(|event| (slot.digest, event)));
         }
-        counts
     }
 
-    /// Releases what a verdict reserved. A limit that the bundle no longer defines in the same way is skipped.
-    pub fn release(&mut self, engine: &Engine, actor: &Actor, verdict: &StepJudged, taker: &Taker) {
-        let limits = engine.limits.iter();
-        for (name, limit) in limits.filter(|(name, _)| verdict.counts.contains(*name)) {
-            let Ok(slot) = engine.slot(name, limit, actor, &verdict.facts, verdict.judged_at)
-            else {
-                continue;
-            };
-            match self.totals.get_mut(&slot.digest) {
-                Some(total) => self
-                    .changed
-                    .extend(total.release(taker).then_some(slot.digest)),
-                None => self.untold.0.push(slot),
-            }
+    /// Releases the step's last unused reservation from the budgets that still contain it.
+    pub fn release(&mut self, step: EffectiveStep<'_>, now: Timestamp) {
+        let Some((number, verdict)) = step.state.and_then(|it| it.reservations.released()) else {
+            return;
+        };
+        let reservation = Reservation {
+            number,
+            ..step.reservation(verdict.facts.share())
+        };
+        for slot in reserved_slots(verdict) {
+            let update = self
+                .budget(&slot)
+                .and_then(|it| it.release(slot.label(), &reservation, now));
+            self.updates
+                .extend(update.map(|event| (slot.digest, event)));
         }
     }
+}
+
+/// The total that the step's current reservation was made with, if it is one in this slot. Verdicts of earlier
+/// releases cite no budget, and their reservations are part of the imported totals.
+fn reserved_by_verdict<'a>(step: EffectiveStep<'a>, slot: &Slot) -> Option<&'a LimitStanding> {
+    let verdict = step.state?.reservations.current()?;
+    let standing = verdict.facts.limits.get(&slot.name)?;
+    let is_same =
+        standing.window == slot.window && standing.source.is_none_or(|it| it.id == slot.digest);
+    (is_same && verdict.counts.contains(&slot.name)).then_some(standing)
+}
+
+fn reserved_slots(verdict: &StepJudged) -> impl Iterator<Item = Slot> {
+    verdict.counts.iter().filter_map(|name| {
+        let standing = verdict.facts.limits.get(name)?;
+        Some(Slot {
+            digest: standing.source?.id,
+            exact: None,
+            name: name.clone(),
+            window: standing.window.clone(),
+        })
+    })
 }

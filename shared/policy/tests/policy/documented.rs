@@ -53,6 +53,7 @@ fn the_examples_of_the_page_do_what_it_says() {
                 _ => ("coupons", tally(coupons, 0)),
             };
             let standing = LimitStanding {
+                source: None,
                 window: "2026-03".to_owned(),
                 tally,
             };

@@ -189,6 +189,7 @@ fn standing(plan: &Plan, standings: &[(&str, Option<Tally>)]) -> Facts {
     for (id, tally) in standings {
         let step = facts.steps.get_mut(&id.parse().unwrap()).unwrap();
         let standing = tally.clone().map(|tally| LimitStanding {
+            source: None,
             window: "2026-03-02".to_owned(),
             tally,
         });

@@ -14,7 +14,7 @@ fn at(text: &str) -> Timestamp {
 #[track_caller]
 fn check(name: &str, instant: &str, [hour, day, month]: [&str; 3]) {
     let (zone, instant) = (zone(name).unwrap(), at(instant));
-    let windows = [Window::Hour, Window::Day, Window::Month].map(|per| of(zone, per, instant));
+    let windows = [Window::Hour, Window::Day, Window::Month].map(|per| of(&zone, per, instant));
     assert_eq!(windows, [hour, day, month]);
 }
 
@@ -66,7 +66,7 @@ fn an_hour_that_is_left_out_has_no_window() {
 #[test]
 fn the_time_is_that_on_the_wall() {
     let berlin = zone("Europe/Berlin").unwrap();
-    let told = |instant| local_time(berlin, at(instant));
+    let told = |instant| local_time(&berlin, at(instant));
     // A Sunday, before and after the clocks are put forward.
     let time = |hour, minute, weekday| LocalTime {
         hour,

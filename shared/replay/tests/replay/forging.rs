@@ -12,7 +12,7 @@ use contracts::{
 use domain::{catalogue::Catalogue, execution::Execution, policy::Policy};
 use host::aggregate::Aggregate as _;
 use journal::stored::{Entry, Raw};
-use policy::{limits::total::Totals, verifier::Judge};
+use policy::verifier::{Budgets, Judge};
 use replay::{export::Line, report::What};
 
 use crate::{
@@ -50,7 +50,7 @@ fn judge_on(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
     let line = copy.line(aggregate, EventName::PlanVerified);
     let before = recorded(line);
     let verdict = Judge::default()
-        .execution(&state, &catalogue, before.time(), &Totals::new())
+        .execution(&state, &catalogue, before.time(), &Budgets::new())
         .unwrap()
         .events
         .remove(0);

@@ -51,6 +51,7 @@ async fn the_histories_hold_every_event_that_has_a_decider() {
         EventName::NoticesSet,
         EventName::NoticeTestRequested,
         EventName::IncidentResolved,
+        EventName::BudgetUpdated,
         EventName::SkillRejected,
         EventName::PolicyRefused,
         EventName::StepAccepted,

@@ -448,27 +448,16 @@ async fn a_retry_reserves_a_released_budget_again_and_a_sent_call_keeps_its_shar
 }
 
 #[tokio::test]
-async fn spellings_of_a_key_share_a_total_that_includes_their_exact_totals() {
-    let limits = |exact| json!({ "coupons": { "of": ["shop"], "by": ["customer"], "per": "month", "exactKeys": exact } });
+async fn spellings_of_a_key_share_a_total_unless_keys_are_exact() {
     let policies = COUPONS.replace("<= 3", "<= 9");
-    let mut world = world(&policies, &limits(true)).await;
-    let spellings = [
-        ("Änn B", "1st"),
-        ("änn b", "1st"),
-        ("Änn B", "2nd"),
-        // From here on, keys are normalised.
-        ("Änn B", "4th"),
-        ("Änn B", "5th"),
-        (" A\u{308}nn \u{a0}ｂ", "6th"),
-        ("änn b", "7th"),
-        ("ännb", "1st"),
-    ];
-    for (number, (customer, expected)) in (1..).zip(spellings) {
-        if number == 4 {
-            world.activate(bundle(&policies, &limits(false))).await;
+    let spellings = ["Änn B", "änn b", " A\u{308}nn  \u{a0}ｂ", "Änn B", "ännb"];
+    for (exact, counts) in [(false, [1, 2, 3, 4, 1]), (true, [1, 1, 1, 2, 1])] {
+        let limits = json!({ "coupons": { "of": ["shop"], "by": ["customer"], "per": "month", "exactKeys": exact } });
+        let mut world = world(&policies, &limits).await;
+        for (number, (customer, count)) in (1..).zip(spellings.into_iter().zip(counts)) {
+            let (_, told) = asked(&mut world, number, coupon(&json!(customer))).await;
+            assert!(told.contains(&format!("; {count}")), "{number}: {told}");
         }
-        let (_, told) = asked(&mut world, number, coupon(&json!(customer))).await;
-        assert!(told.contains(expected), "{number}: {told}");
+        is_replayed(&world).await;
     }
-    is_replayed(&world).await;
 }

@@ -90,6 +90,8 @@ async fn no_value_can_be_changed_but_those_that_only_their_sender_knows() {
         .filter(|(id, _)| !named.contains(id.to_string().as_str()))
         .map(|(_, value)| format!("{} {}", value.event, value.path))
         .collect();
+    // Replay does not compare prose.
+    unnamed.retain(|it| it != "execution.step.blocked /reason" && !it.contains("/reasons/"));
     unnamed.sort();
     assert_eq!(unnamed, FREE);
 }

@@ -39,6 +39,13 @@ impl Worker {
         self
     }
 
+    /// The step ends without a response, so its effect may have happened.
+    pub fn times_out(mut self, step: &str) -> Self {
+        self.0
+            .insert(step.to_owned(), vec![Outcome::Failed(Failure::timed_out())]);
+        self
+    }
+
     /// Marks all failures as calls that were never sent.
     pub fn without_sending(mut self) -> Self {
         for outcome in self.0.values_mut().flatten() {

@@ -6,10 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use ::policy::{
-    limits::total::{Total, Totals, Untold},
-    verifier::Judge,
-};
+use ::policy::verifier::{Budgets, Judge, MissingBudgets};
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
@@ -33,7 +30,7 @@ use domain::{
         intake::{self, Ballot, Door, Submission},
         planning,
         running::{self, Context},
-        steps, waits,
+        waits,
     },
     hold::{self, Holds},
     policy::{self, Policy},
@@ -57,8 +54,6 @@ const TRACE: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 pub struct World {
     pub journal: MemoryJournal,
     judge: Judge,
-    /// How much of each limit is taken.
-    totals: Totals,
     catalogue: Catalogue,
     /// The broker's clock.
     now: Timestamp,
@@ -127,7 +122,6 @@ impl World {
         Self {
             journal,
             judge: Judge::default(),
-            totals: Totals::new(),
             catalogue: Catalogue::empty(),
             now,
             wrong: BTreeMap::new(),
@@ -368,7 +362,7 @@ impl World {
         loop {
             self.follow_catalogue().await;
             self.pass(7);
-            if let Some((service, events, now)) = self.decide(&state) {
+            if let Some((service, events, now)) = self.decide(&state).await {
                 self.dispatched.extend(events.iter().filter_map(started));
                 state = self.store(&aggregate, state, events, service, now).await;
                 continue;
@@ -388,14 +382,14 @@ impl World {
     }
 
     /// The events that are due, with their service and the time of the decision.
-    fn decide(&mut self, state: &Execution) -> Option<(Service, Vec<Event>, Timestamp)> {
+    async fn decide(&mut self, state: &Execution) -> Option<(Service, Vec<Event>, Timestamp)> {
         let now = self.instant(Service::Planner, state);
         let planned = planning::decide(state, &self.catalogue, now);
         if !planned.is_empty() {
             return Some((Service::Planner, planned, now));
         }
         let now = self.instant(Service::Verifier, state);
-        let judged = self.judge(state, now);
+        let judged = self.judge(state, now).await;
         if !judged.is_empty() {
             return Some((Service::Verifier, judged, now));
         }
@@ -404,25 +398,33 @@ impl World {
         (!driven.is_empty()).then_some((Service::Executor, driven, now))
     }
 
-    /// Judges as the verifier does: it reads the totals that a verdict needs, and stores what it takes.
-    fn judge(&mut self, state: &Execution, now: Timestamp) -> Vec<Event> {
-        loop {
-            match self
-                .judge
-                .execution(state, &self.catalogue, now, &self.totals)
-            {
-                Ok(decision) => {
-                    self.totals.extend(decision.totals);
-                    return decision.events;
-                }
-                Err(Untold(slots)) => {
-                    let unread = slots
-                        .into_iter()
-                        .map(|slot| (slot.digest, Total::default()));
-                    self.totals.extend(unread);
-                }
+    /// Evaluates as the verifier does: it loads the budgets that a verdict needs, and stores their events first.
+    pub async fn judge(&mut self, state: &Execution, now: Timestamp) -> Vec<Event> {
+        let aggregate = |id| AggregateId::budget(workspace(), &id);
+        let mut budgets = Budgets::new();
+        if let Err(MissingBudgets(slots)) =
+            self.judge.execution(state, &self.catalogue, now, &budgets)
+        {
+            for slot in slots {
+                budgets.insert(slot.digest, self.state(&aggregate(slot.digest)).await);
             }
         }
+        let decision = self
+            .judge
+            .execution(state, &self.catalogue, now, &budgets)
+            .unwrap();
+        let wake = self.wake;
+        for (id, event) in decision.budget_updates {
+            let budget: domain::budget::Budget = self.state(&aggregate(id)).await;
+            self.store(&aggregate(id), budget, vec![event], Service::Verifier, now)
+                .await;
+        }
+        self.wake = wake;
+        decision.events
+    }
+
+    pub fn catalogue(&self) -> Catalogue {
+        self.catalogue.clone()
     }
 
     /// Decides the next events and stores them, with a pause in between.
@@ -437,12 +439,12 @@ impl World {
         self.follow_catalogue().await;
         self.pass(7);
         let (wake, facts) = (self.wake, self.catalogue.clone());
-        let before = self.decide(&state);
+        let before = self.decide(&state).await;
         meanwhile(self).await;
         self.wake = wake;
         self.catalogue = facts;
         let due = match pause {
-            Pause::BeforeDeciding => self.decide(&state),
+            Pause::BeforeDeciding => self.decide(&state).await,
             Pause::BeforeAppending => before,
         };
         let (service, events, now) = due.expect("nothing is due");
@@ -529,7 +531,7 @@ impl World {
             let skill = self.catalogue.skill(&workspace(), &step.uses)?;
             let outcome = match skill.entry_point {
                 EntryPoint::Builtin(Builtin::Echo) => {
-                    Some(Outcome::completed(steps::inputs(run, step).ok()?))
+                    Some(Outcome::completed(known.effective_of(step).inputs().ok()?))
                 }
                 EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => None,
                 EntryPoint::Nats(_) => worker.ask(&step.id),

@@ -19,7 +19,6 @@ use super::{
     dispatches::Dispatch,
     execution::Execution,
     holds::Holds,
-    limits::Limits,
     promise::Promise,
     rule::{Check, Fault, Rule, Violation, broken, ensure},
     schedules::Schedules,
@@ -49,7 +48,6 @@ impl Auditor {
                 now: Timestamp::from_millis(0),
                 catalogue: Catalogue::default(),
                 holds: Holds::default(),
-                limits: Limits::default(),
                 schedules: Schedules::default(),
                 keys: BTreeMap::new(),
                 deliveries: BTreeSet::new(),
@@ -188,6 +186,8 @@ impl Auditor {
         match recorded.subject.aggregate.kind() {
             AggregateKind::Execution => self.check_execution(recorded),
             AggregateKind::Incident => self.check_incident(recorded),
+            // The oracle checks what budgets allow, and replay checks their totals.
+            AggregateKind::Budget => Ok(()),
             AggregateKind::Skill
             | AggregateKind::Policy
             | AggregateKind::Hold
@@ -219,13 +219,20 @@ impl Auditor {
     }
 
     /// Rejects every incident that is raised, because these worlds have no message that cannot be
-    /// processed. Only runs of a schedule may be too late.
+    /// processed. Only compensations may fail, and runs of a schedule may be too late.
     fn check_incident(&self, recorded: &Recorded) -> Check {
         let Event::IncidentRaised(event) = &recorded.event else {
             return Ok(());
         };
-        ensure(self.may_be_raised(&event.code), Rule::Incident, || {
-            format!("{} raised {}: {}", event.service, event.code, event.cause)
-        })
+        let about = recorded.subject.aggregate.execution_id();
+        let has_compensations = about
+            .and_then(|id| self.executions.get(&id))
+            .is_some_and(|it| it.steps.values().any(|step| step.undoes.is_some()));
+        let is_expected = event.code == "COMPENSATION_FAILED" && has_compensations;
+        ensure(
+            is_expected || self.may_be_raised(&event.code),
+            Rule::Incident,
+            || format!("{} raised {}: {}", event.service, event.code, event.cause),
+        )
     }
 }

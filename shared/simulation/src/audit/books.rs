@@ -12,7 +12,6 @@ use contracts::{
 use super::{
     catalogue::Catalogue,
     holds::Holds,
-    limits::Limits,
     rule::{Check, Rule, ensure},
     schedules::Schedules,
 };
@@ -22,7 +21,6 @@ pub(super) struct Books {
     pub now: Timestamp,
     pub catalogue: Catalogue,
     pub holds: Holds,
-    pub limits: Limits,
     pub schedules: Schedules,
     /// The step to which each idempotency key belongs.
     pub keys: BTreeMap<Digest, (ExecutionId, StepId)>,

@@ -195,6 +195,9 @@ impl Execution {
     /// Prepares the next run. Completed effects stay, everything else begins anew, and attempts
     /// keep counting.
     pub(super) fn retried(&mut self, recorded: &Recorded, event: &RetryRequested) -> Check {
+        if !event.compensations.is_empty() {
+            return self.rollback_resumed(event);
+        }
         let permitted = if let Stage::Ended(End::Failed(code)) = self.stage {
             code.may_retry() && self.runs > 0
         } else {

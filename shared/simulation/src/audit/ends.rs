@@ -56,6 +56,7 @@ impl Execution {
         } else {
             step.doubts.remove(&event.attempt);
             step.may_be_done.remove(&event.attempt);
+            self.outcome_became_known(id);
         }
         Ok(())
     }

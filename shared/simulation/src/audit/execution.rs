@@ -57,6 +57,8 @@ pub(super) struct Execution {
     pub retries: BTreeSet<u32>,
     pub stop: Option<FailureCode>,
     pub cancelled: bool,
+    /// The step whose compensation was started last.
+    pub compensating: Option<StepId>,
     pub steps: BTreeMap<StepId, Step>,
     /// What was signalled, by name.
     pub signals: BTreeMap<SignalName, Value>,
@@ -150,6 +152,7 @@ impl Execution {
             retries: BTreeSet::new(),
             stop: None,
             cancelled: false,
+            compensating: None,
             steps: BTreeMap::new(),
             signals: BTreeMap::new(),
             facts: 0,
@@ -162,7 +165,6 @@ impl Execution {
         self.gate(recorded)?;
         self.sees_forward(recorded)?;
         self.is_free(recorded, books)?;
-        books.limits.follow(self.id, &recorded.event)?;
         match &recorded.event {
             Event::DraftRequested(event) => self.draft_requested(event),
             Event::PlanDrafted(event) => self.drafted(recorded, event, books),
@@ -180,15 +182,15 @@ impl Execution {
             Event::StepAccepted(event) => self.accepted(event),
             Event::StepReported(event) => self.reported(event),
             Event::StepCompleted(event) => {
+                let is_late = self.step(&event.step_id)?.under_way().is_none();
                 self.step_completed(event, books)?;
+                if is_late {
+                    self.outcome_became_known(&event.step_id);
+                }
                 self.step(&event.step_id)?.over_at = recorded.version();
                 Ok(())
             }
-            Event::StepResolved(event) => {
-                self.resolved(event)?;
-                self.step(&event.step_id)?.over_at = recorded.version();
-                Ok(())
-            }
+            Event::StepResolved(event) => self.resolved(event, recorded.version()),
             Event::StepFailed(event) => {
                 self.step_failed(event, books)?;
                 self.step(&event.step_id)?.over_at = recorded.version();
@@ -237,6 +239,7 @@ impl Execution {
             | Event::NoticesSet(_)
             | Event::NoticeTestRequested(_)
             | Event::NoticesReported(_)
+            | Event::BudgetUpdated(_)
             | Event::IncidentRaised(_)
             | Event::IncidentResolved(_) => self.misplaced(recorded),
         }
@@ -273,6 +276,8 @@ impl Execution {
                 | Event::StepReported(_)
                 | Event::StepCompleted(_)
                 | Event::StepCompensated(_)
+                | Event::StepResolved(_)
+                | Event::ExecutionCommented(_)
                 | Event::StepFailed(_)
                 | Event::ExecutionFailed(_)
         );

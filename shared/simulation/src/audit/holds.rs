@@ -110,7 +110,9 @@ impl Holds {
         };
         let placed = self.placed.iter().filter(|it| {
             let is_over = it.until.is_some_and(|until| until <= sequence);
-            it.workspace == *workspace && it.from <= sequence && !is_over
+            (it.workspace == *workspace || it.workspace.is_global())
+                && it.from <= sequence
+                && !is_over
         });
         let scopes = placed.map(|it| &it.scope);
         scopes.filter(|scope| covers(scope)).collect()

@@ -67,7 +67,7 @@ impl Execution {
         })
     }
 
-    pub(super) fn judged(&mut self, event: &StepJudged, books: &mut Books) -> Check {
+    pub(super) fn judged(&mut self, event: &StepJudged, books: &Books) -> Check {
         let workspace = self.aggregate.workspace().clone();
         let id = &event.step_id;
         let step = self.step(id)?;
@@ -95,7 +95,6 @@ impl Execution {
             .catalogue
             .declared(&workspace, &step.uses, &step.action)?;
         is_strict_enough(&event.verdict, least)?;
-        books.limits.take(self.id, &self.requester, event)?;
         let step = self.step(id)?;
         step.judgement = Some(Judgement {
             inputs_digest: event.inputs_digest,
@@ -127,7 +126,8 @@ impl Execution {
                 format!("step `{id}` is blocked without a verdict"),
             );
         };
-        let in_doubt = step.is_some_and(|step| step.keeps_approval || self.undoes_in_doubt(step));
+        // Policy is not the only reason to ask about a compensation, or about a step that was approved before.
+        let in_doubt = step.is_some_and(|step| step.was_blocked || step.undoes.is_some());
         self.asks_for(event, verdict, in_doubt)?;
         let tier = verdict.tier;
         self.step(id)?.was_blocked = true;

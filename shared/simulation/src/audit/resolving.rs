@@ -1,6 +1,7 @@
 //! The words of people about steps, after a run has failed.
 
 use contracts::{
+    events::executor::FailureCode,
     events::intake::{Resolution, StepCorrected, StepReopened, StepResolved},
     facts::ActorType,
     plan::{Mode, RiskTier, Verdict},
@@ -9,18 +10,22 @@ use contracts::{
 use super::{
     execution::{End, Execution, Stage},
     rule::{Check, Rule, ensure},
-    step::{Attempt, State},
+    step::{Attempt, State, Step},
 };
 
 impl Execution {
-    pub(super) fn resolved(&mut self, event: &StepResolved) -> Check {
+    pub(super) fn resolved(&mut self, event: &StepResolved, version: u64) -> Check {
         let id = &event.step_id;
         let is_unknown = self
             .steps
             .get(id)
-            .is_some_and(|step| !step.doubts.is_empty());
-        let only_records = is_unknown && event.resolution != Resolution::Retry;
-        let is_permitted = matches!(self.stage, Stage::Ended(End::Failed(code)) if code.may_retry() || only_records);
+            .is_some_and(|step| !step.may_be_done.is_empty());
+        let is_compensation = self.is_unfinished(id);
+        let only_records = (is_unknown || is_compensation) && event.resolution != Resolution::Retry;
+        let is_permitted = match self.stage {
+            Stage::Ended(End::Failed(code)) => code.may_retry() || only_records || is_compensation,
+            stage => stage == Stage::Running && self.stop.is_some() && only_records,
+        };
         ensure(is_permitted, Rule::ResolvedUnpermitted, || {
             format!("step `{id}` was resolved at {:?}", self.stage)
         })?;
@@ -37,6 +42,7 @@ impl Execution {
         let step = self.step(id)?;
         let state = step.state;
         let is_open = state == State::Failed
+            || (is_compensation && state == State::Skipped)
             || (state == State::Waiting && step.attempts.values().any(Attempt::is_unknown));
         let is_first = step.resolved_after.insert(event.run_id.number);
         ensure(is_open && is_first, Rule::ResolvedUnpermitted, || {
@@ -47,6 +53,8 @@ impl Execution {
                 step.state = State::Completed;
                 step.output.clone_from(&event.output);
                 step.is_done_by_word = true;
+                step.over_at = version;
+                step.proposal = None;
                 step.is_reported = false;
                 step.doubts.clear();
                 step.may_be_done.clear();
@@ -57,6 +65,19 @@ impl Execution {
             }
             // The retry that follows names the step.
             Resolution::Retry => {}
+        }
+        let was_done = event.resolution == Resolution::Done && step.undoes.is_none();
+        self.outcome_became_known(id);
+        let is_intact = |it: &Step| {
+            it.state != State::Failed
+                && !it.is_undone
+                && (it.undoes.is_none() || it.attempts.is_empty())
+        };
+        let has_stopped = self.is_open() && self.stop == Some(FailureCode::StepFailed);
+        if was_done && has_stopped && self.steps.values().all(is_intact) {
+            self.stop = None;
+            let compensations = self.steps.values_mut().filter(|it| it.undoes.is_some());
+            compensations.for_each(|it| it.begin_anew(true));
         }
         Ok(())
     }

@@ -44,9 +44,23 @@ pub enum Rule {
     /// waits for it.
     #[error("nothing new begins that a hold covers")]
     WhileHeld,
-    /// `shared/policy/README.md`, "Limits over time": two verdicts never take the same part of a limit.
-    #[error("no more runs by itself in a day than the limit lets")]
+    /// `shared/policy/README.md`, "Limits over time".
+    #[error("the effects that workers had stay within their budget")]
     OverLimit,
+    #[error(
+        "an effect that needs approval was shown to an approver who neither requested nor wrote it"
+    )]
+    SeparationOfDuties,
+    #[error("without an approver, a compensation returns no more than was charged")]
+    RefundedTooMuch,
+    #[error("without a person, nothing is compensated beside an effect that was never reported")]
+    CompensatedInDoubt,
+    #[error(
+        "a conditional step has an effect only if its condition is true for the measured values"
+    )]
+    ConditionFalse,
+    #[error("a step has a second effect under a new key only if an operator requested that")]
+    RepeatedUnasked,
     /// A run has the id `<executionId>:<n>`, and the events of a step name the run under way.
     #[error("what happens to a step belongs to the run that is under way")]
     OtherRun,

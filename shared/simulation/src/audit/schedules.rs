@@ -42,6 +42,7 @@ struct Definition {
 #[derive(Clone, Copy)]
 struct Run {
     execution: ExecutionId,
+    received_at: Timestamp,
     /// The earlier run for which this one was left out.
     after: Option<ExecutionId>,
 }
@@ -115,7 +116,14 @@ impl Auditor {
             format!("{} is none of its times", run.at)
         })?;
         let (execution, after) = (event.execution_id, run.after);
-        let other = definition.runs.insert(run.at, Run { execution, after });
+        let other = definition.runs.insert(
+            run.at,
+            Run {
+                execution,
+                received_at: event.received_at,
+                after,
+            },
+        );
         ensure(other.is_none(), Rule::ScheduledOnce, || {
             format!("{} is run twice", run.at)
         })?;
@@ -157,7 +165,16 @@ impl Auditor {
             let before = it.created_at.as_millis().div_euclid(MINUTE_MS);
             let last = now.as_millis().div_euclid(MINUTE_MS);
             let mut times = (before + 1..=last).map(|it| Timestamp::from_millis(it * MINUTE_MS));
-            let forgotten = times.find(|time| !it.runs.contains_key(time));
+            // A missed run waits for the one before it, if that was submitted after its time.
+            let last = it
+                .runs
+                .values()
+                .next_back()
+                .filter(|_| it.overlap == Overlap::Skip);
+            let waits = |time: &Timestamp| last.is_some_and(|run| run.received_at >= *time);
+            let forgotten = times
+                .find(|time| !it.runs.contains_key(time))
+                .filter(|time| !waits(time));
             ensure(forgotten.is_none(), Rule::ScheduleForgets, || {
                 format!("{forgotten:?} is")
             })?;

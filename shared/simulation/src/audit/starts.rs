@@ -108,6 +108,7 @@ impl Execution {
         step.state = State::Started(event.attempt);
         let attempt = Attempt::started(event, wake, books.now);
         step.attempts.insert(event.attempt, attempt);
+        self.compensating = step.undoes.clone().or_else(|| self.compensating.take());
         Ok(())
     }
 

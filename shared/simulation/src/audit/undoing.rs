@@ -2,7 +2,10 @@
 
 use contracts::{
     event::Event,
-    events::executor::{StepCompensated, StepSkipped},
+    events::{
+        executor::{StepCompensated, StepSkipped},
+        intake::RetryRequested,
+    },
     ids::StepId,
     plan::Verdict,
     record::Recorded,
@@ -10,14 +13,20 @@ use contracts::{
 
 use super::{
     books::Books,
-    execution::Execution,
-    rule::{Check, Rule, ensure},
+    execution::{End, Execution, Stage},
+    rule::{Check, Rule, broken, ensure},
     step::{State, Step},
 };
 
 impl Execution {
     /// The step to undo next: what ended last, of all that was done or may have been.
     pub(super) fn to_undo(&self) -> Option<&StepId> {
+        let started = self.compensating.as_ref().filter(|id| {
+            let mut steps = self.steps.values();
+            let undoing = steps.find(|step| step.undoes.as_ref() == Some(id));
+            undoing.is_some_and(|it| !matches!(it.state, State::Failed | State::Skipped))
+                && self.steps.get(*id).is_some_and(|it| !it.is_undone)
+        });
         let open = self.steps.values().filter_map(|undoing| {
             let id = undoing.undoes.as_ref()?;
             let step = self.steps.get(id)?;
@@ -25,7 +34,66 @@ impl Execution {
             let is_open = !matches!(undoing.state, State::Failed | State::Skipped);
             (was_done && is_open && !step.is_undone).then_some((step.over_at, id))
         });
-        open.max().map(|(_, id)| id)
+        started.or(open.max().map(|(_, id)| id))
+    }
+
+    /// Returns whether a compensation step has an effect left to reverse.
+    pub(super) fn is_unfinished(&self, undoing: &StepId) -> bool {
+        let undone = self
+            .steps
+            .get(undoing)
+            .and_then(|it| self.steps.get(it.undoes.as_ref()?));
+        undone.is_some_and(|it| {
+            !it.is_undone && (it.state == State::Completed || !it.may_be_done.is_empty())
+        })
+    }
+
+    /// Withdraws the open questions about compensations that have not started. After the end, a compensation that
+    /// turns out to have succeeded has reversed its step.
+    pub(super) fn outcome_became_known(&mut self, id: &StepId) {
+        let started = &self.compensating;
+        for step in self
+            .steps
+            .values_mut()
+            .filter(|it| it.undoes.is_some() && it.undoes != *started)
+        {
+            step.proposal = None;
+            step.is_held = false;
+            if step.open_block().is_some() {
+                step.block = None;
+            }
+        }
+        let completed = self
+            .steps
+            .get(id)
+            .filter(|it| !self.is_open() && it.state == State::Completed);
+        if let Some(undone) = completed
+            .and_then(|it| it.undoes.clone())
+            .and_then(|it| self.steps.get_mut(&it))
+        {
+            undone.is_undone = true;
+            undone.may_be_done.clear();
+        }
+    }
+
+    /// Begins a run that only repeats compensations.
+    pub(super) fn rollback_resumed(&mut self, event: &RetryRequested) -> Check {
+        let Stage::Ended(End::Failed(code)) = self.stage else {
+            return broken(
+                Rule::AfterTheEnd,
+                format!("a retry follows {:?}", self.stage),
+            );
+        };
+        for id in &event.compensations {
+            ensure(self.is_unfinished(id), Rule::UndoneOutOfOrder, || {
+                format!("`{id}` is retried, and has nothing to reverse")
+            })?;
+            self.step(id)?.begin_anew(event.confirmed.contains(id));
+        }
+        self.retries.insert(event.run_id.number);
+        self.runs += 1;
+        (self.stage, self.stop, self.compensating) = (Stage::Running, Some(code), None);
+        Ok(())
     }
 
     /// Returns whether the turn of a step has come that undoes another one.
@@ -36,17 +104,14 @@ impl Execution {
         self.stop.is_some() && is_at_rest && self.to_undo() == Some(undone)
     }
 
-    /// Returns whether the step to compensate has an unknown outcome or corrected inputs, or another write has
-    /// an unknown outcome.
+    /// Returns whether the step to compensate or another write has an unknown outcome.
     pub(super) fn undoes_in_doubt(&self, step: &Step) -> bool {
         let undone = step.undoes.as_ref().and_then(|id| self.steps.get(id));
         let is_unknown_write = |other: &Step| {
             other.undoes != step.undoes && !other.is_read && !other.may_be_done.is_empty()
         };
         undone.is_some_and(|undone| {
-            !undone.may_be_done.is_empty()
-                || undone.corrected.is_some()
-                || self.steps.values().any(is_unknown_write)
+            !undone.may_be_done.is_empty() || self.steps.values().any(is_unknown_write)
         })
     }
 

@@ -45,6 +45,8 @@ pub fn in_passing(of: Name, plan: Plan, chance: &mut Chance) -> Option<Timed> {
         | Plan::Choice
         | Plan::Undo
         | Plan::Gate
+        | Plan::Saga
+        | Plan::Payout
         | Plan::Quick => (EventName::CancelRequested, 30),
     };
     if !chance.percent(percent) {

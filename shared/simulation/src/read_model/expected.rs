@@ -85,7 +85,7 @@ pub fn of(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Difference> {
             AggregateKind::Schedule => {
                 schedules::schedule(&id, &aggregate.events, &mut schedules);
             }
-            AggregateKind::Incident | AggregateKind::Hold => {}
+            AggregateKind::Incident | AggregateKind::Budget | AggregateKind::Hold => {}
         }
     }
     Ok(vec![

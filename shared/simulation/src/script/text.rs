@@ -82,6 +82,7 @@ words! {
         "root" = Root,
         "bot" = Bot,
         "walt" = Walt,
+        "olga" = Olga,
     }
     Plan {
         "echo" = Echo,
@@ -103,6 +104,8 @@ words! {
         "choice" = Choice,
         "undo" = Undo,
         "gate" = Gate,
+        "saga" = Saga,
+        "payout" = Payout,
     }
     Told { "signal" = Signal, "other" = Other, "comment" = Comment, "caller" = Caller, "correction" = Correction }
     Control {
@@ -118,9 +121,11 @@ words! {
         "closed" = Closed,
         "limited" = Limited,
         "deputies" = Deputies,
+        "budgeted" = Budgeted,
+        "budgeted-deputies" = BudgetedDeputies,
         "broken" = Broken,
     }
-    Covered { "all" = All, "shop" = Shop, "publisher" = Publisher, "ada" = Ada }
+    Covered { "everywhere" = Everywhere, "all" = All, "shop" = Shop, "publisher" = Publisher, "ada" = Ada }
     Skill { "shop" = Shop, "shop-2" = Shop2, "mail" = Mail, "forged" = Forged }
 }
 

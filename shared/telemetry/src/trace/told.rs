@@ -69,7 +69,10 @@ pub fn span(
     let id = match aggregate.kind() {
         AggregateKind::Execution | AggregateKind::Incident => EXECUTION,
         AggregateKind::Skill => SKILL,
-        AggregateKind::Policy | AggregateKind::Hold | AggregateKind::Schedule => AGGREGATE,
+        AggregateKind::Budget
+        | AggregateKind::Policy
+        | AggregateKind::Hold
+        | AggregateKind::Schedule => AGGREGATE,
     };
     attributes.push(text(id, aggregate.id()));
     attributes.push(text(WORKSPACE, aggregate.workspace().as_str()));

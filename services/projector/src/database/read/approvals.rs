@@ -8,6 +8,7 @@ use contracts::{
         execution::OpenApproval,
     },
     time::Timestamp,
+    wording::money,
 };
 use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 
@@ -94,6 +95,15 @@ impl Reader {
         let items = rows.iter().map(waiting).collect::<Result<_, _>>()?;
         let mut page = Page::cut(items, limit, total, position);
         for item in &mut page.items {
+            // Authors of the inputs still find the step in their list, because they can reject or correct it.
+            let mut excluded = item.summary.approval.excluded.iter().flatten();
+            let is_voter = |id: &contracts::ids::PrincipalId| {
+                wanted
+                    .voter
+                    .as_ref()
+                    .is_some_and(|it| it.id == *id || it.person() == id)
+            };
+            item.summary.may_vote &= !excluded.any(is_voter);
             item.summary.alike = alike(&mut snapshot, wanted, &item.summary).await?;
         }
         Ok(page)
@@ -214,6 +224,7 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
             quorum: u32::try_from(quorum).unwrap_or(u32::MAX),
             eligible: serde_json::from_str(&eligible)?,
             deputies: deputies.map(serde_json::from_str).transpose()?,
+            excluded: asked.as_ref().and_then(|it| it.excluded.clone()),
             plan_hash_required: row.try_get("plan_hash_required")?,
             votes: serde_json::from_str(&votes)?,
             expires_at: Timestamp::from_millis(row.try_get("expires_at")?),
@@ -225,9 +236,23 @@ fn summary(row: &SqliteRow) -> Result<ApprovalSummary, ReadError> {
         uses: asked.as_ref().map(|asked| asked.uses.clone()),
         action: asked.as_ref().map(|asked| asked.action.clone()),
         amount: asked.as_ref().and_then(|asked| asked.amount.clone()),
+        amount_text: asked.as_ref().and_then(|it| it.amount.as_ref()).map(money),
+        changes: asked.as_ref().and_then(|it| unless_empty(&it.changes)),
+        earlier_effects: asked
+            .as_ref()
+            .and_then(|it| unless_empty(&it.earlier_effects)),
+        comments: asked.as_ref().and_then(|it| unless_empty(&it.comments)),
+        comment_count: asked
+            .as_ref()
+            .map(|it| it.comment_count)
+            .filter(|it| *it > 0),
         inputs_are_cut: asked.as_ref().filter(|asked| asked.is_cut).map(|_| true),
         caller_disconnected_at: asked.as_ref().and_then(|it| it.caller_disconnected_at),
         inputs: asked.and_then(|asked| asked.inputs),
         alike: None,
     })
+}
+
+fn unless_empty<T: Clone>(items: &[T]) -> Option<Vec<T>> {
+    (!items.is_empty()).then(|| items.to_vec())
 }

@@ -53,7 +53,7 @@ pub fn plan(basis: &Basis<'_>, plan: Option<&Plan>, verified: &PlanVerified) -> 
         return unknown("the plan was refused before policy was asked");
     };
     let now = judge_plan(engine, &verified.facts, plan);
-    let differs = |id: &&StepId| now.steps.get(*id) != verified.steps.get(*id);
+    let differs = |id: &&StepId| !is_same(verified.steps.get(*id), now.steps.get(*id));
     let all = now.steps.keys().chain(verified.steps.keys());
     let mut steps: Vec<StepId> = all.filter(differs).cloned().collect();
     steps.sort();
@@ -100,7 +100,7 @@ pub fn step(
 }
 
 fn compared(recorded: Option<&StepVerdict>, now: Option<&StepVerdict>) -> Reevaluation {
-    let same = recorded == now;
+    let same = is_same(recorded, now);
     let changed = now.filter(|_| !same);
     Reevaluation {
         same: Some(same),
@@ -136,4 +136,12 @@ pub fn plan_of<'a>(events: &'a [Recorded], verified: &PlanVerified) -> Option<&'
         };
         (event.plan_id == verified.plan_id).then_some(&event.plan)
     })
+}
+
+fn is_same(recorded: Option<&StepVerdict>, now: Option<&StepVerdict>) -> bool {
+    recorded
+        .zip(now)
+        .map_or(recorded == now, |(recorded, now)| {
+            recorded.decides_like(now)
+        })
 }

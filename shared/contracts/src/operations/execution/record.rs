@@ -12,7 +12,7 @@ use crate::{
     hold::HeldSteps,
     ids::{
         ActionName, BlockId, ExecutionId, IntentId, Pin, PlanId, PrincipalId, RunId, ScheduleId,
-        StepId,
+        SignalName, StepId,
     },
     operations::explanation::Pause,
     plan::{Finding, Mode, RiskTier, Start, Status, Verdict},
@@ -55,6 +55,8 @@ message! {
         steps: Vec<StepSummary>,
         /// The steps that change something and that nothing undoes, in a plan that undoes others.
         not_undone: Vec<StepId>,
+        /// Set if it failed and its rollback is incomplete: the compensation steps that a retry runs again.
+        unfinished_compensations: Vec<StepId>,
         /// What it cannot go on without, where that is not its services' next move.
         waiting_for: Vec<WaitingFor>,
         /// Set while its run is paused.
@@ -174,6 +176,8 @@ message! {
         awaits_tool: bool,
         /// Set if the step is a completed read, which leaves no effect behind.
         completed_read: bool,
+        /// Set while the step waits for a signal: its name.
+        awaited_signal: SignalName,
     }
 
     /// Who gave a step other inputs, and why.
@@ -235,6 +239,8 @@ message! {
     }, optional {
         /// Further voters, each for a part of the time.
         deputies: Vec<DeputyPeriod>,
+        /// The principals who cannot approve because they wrote or changed the inputs. The requester is not listed.
+        excluded: BTreeSet<PrincipalId>,
     }
 
     output Vote {

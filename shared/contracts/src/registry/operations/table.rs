@@ -268,7 +268,7 @@ operations! {
         }
     ExecutionComment = "controlPlane.execution.comment",
         execution::CommentInput => execution::CommentOutput,
-        command(Grant::ExecutionSignal) {
+        command(Grant::ExecutionComment) {
             section: Section::Ours,
             pii: &["text"],
             errors: &[
@@ -418,7 +418,13 @@ operations! {
     ApprovalList = "controlPlane.approval.list", approval::ListInput => approval::ListOutput,
         query(Grant::ExecutionRead) {
             section: Section::Ours,
-            output_pii: &["items/*/text", "items/*/inputs"],
+            output_pii: &[
+                "items/*/text",
+                "items/*/inputs",
+                "items/*/changes/*/fields/*/before",
+                "items/*/changes/*/fields/*/after",
+                "items/*/comments/*/text",
+            ],
             errors: &[Code::PositionNotReached],
         }
     IncidentList = "controlPlane.incident.list", incident::ListInput => incident::ListOutput,

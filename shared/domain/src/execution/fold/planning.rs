@@ -52,6 +52,7 @@ pub(super) fn drafted(known: &mut Known, event: &Arc<PlanDrafted>) -> Fold {
     let Stage::AwaitingDraft { attempt, .. } = known.stage else {
         return misplaced(known);
     };
+    known.drafted_by = Some(event.by.clone());
     known.stage = Stage::Drafted {
         attempt,
         draft: Arc::clone(event),

@@ -13,13 +13,12 @@ use contracts::{
             EffectOutcome, ExecutionHeld, FailureCode, StepAccepted, StepBlocked, StepCompensated,
             StepCompleted, StepFailed, StepProposed, StepSkipped, StepStarted,
         },
-        intake::{
-            ExecutionApproved, ExecutionRejected, ReportedOutcome, Resolution, StepCorrected,
-            StepReopened, StepReported, StepResolved,
-        },
+        intake::{ExecutionApproved, ExecutionRejected, ReportedOutcome, StepReported},
         verifier::StepJudged,
     },
+    facts::ActorType,
     ids::{RunId, StepId},
+    operations::approval::ChangeKind,
     plan::PlanStep,
     record::Recorded,
     time::Timestamp,
@@ -29,8 +28,9 @@ use super::legal::{Fold, last_run, running};
 use crate::{
     binding::weight,
     execution::{
+        influence::Influence,
         rules::Rules,
-        state::{Known, Run, Stage, Stop},
+        state::{Known, Run, Stop},
         step::{
             Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState, is_unsent,
         },
@@ -46,7 +46,11 @@ fn step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step>
 }
 
 /// Returns the step, even after the end of its run.
-fn step_of_last_run<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
+pub(super) fn step_of_last_run<'a>(
+    known: &'a mut Known,
+    run: RunId,
+    id: &StepId,
+) -> Fold<&'a mut Step> {
     last_run(known, run)?
         .steps
         .get_mut(id)
@@ -55,7 +59,7 @@ fn step_of_last_run<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&
 
 /// Returns a step that may move on. While the execution stops, this is the step that undoes another one
 /// and is next.
-fn moving_step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
+pub(super) fn moving_step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
     let stops = known.stop.is_some();
     let of_run = running(known, run)?;
     let is_undoing = of_run.steps.get(id).is_some_and(|it| it.undoes.is_some());
@@ -98,6 +102,9 @@ pub(super) fn proposed(known: &mut Known, version: u64, event: &StepProposed) ->
     match step.state {
         StepState::Pending | StepState::RetryWait { .. } if step.open_block().is_none() => {
             step.held = None;
+            let may_have_happened = !step.doubts.is_empty();
+            step.reservations
+                .replace_inputs(event.inputs_digest, may_have_happened);
             step.state = StepState::Proposed {
                 version,
                 inputs: Arc::new(event.inputs.clone()),
@@ -118,11 +125,9 @@ pub(super) fn judged(known: &mut Known, event: &Arc<StepJudged>) -> Fold {
     {
         step.state = StepState::Pending;
         step.reservations.record_verdict(event);
+        step.needs_verdict = false;
         step.judgement = Some(Judgement {
-            inputs_digest: event.inputs_digest,
-            policy_version: event.policy_version,
-            catalogue: event.catalogue,
-            verdict: event.verdict.clone(),
+            event: Arc::clone(event),
             until,
         });
     }
@@ -168,6 +173,9 @@ pub(super) fn blocked(known: &mut Known, event: &Arc<StepBlocked>) -> Fold {
 /// Applies a vote. It counts if its block is open, its recorded time is before the expiry, and its
 /// voter may vote. Other votes stay in the history and change nothing.
 pub(super) fn approved(known: &mut Known, recorded: &Recorded, event: &ExecutionApproved) -> Fold {
+    let effective = known.effective(&event.step_id);
+    let is_author =
+        effective.is_some_and(|it| it.is_author(&event.by, Rules::recorded(event.rules)));
     let requester = known.intent.actor.clone();
     let step = moving_step(known, event.run_id, &event.step_id)?;
     let Some(block) = step
@@ -193,6 +201,7 @@ pub(super) fn approved(known: &mut Known, recorded: &Recorded, event: &Execution
             block.opened.blocked_at,
             recorded.time(),
         )
+        && !is_author
         && names_plan
         && names_inputs;
     if counts {
@@ -220,6 +229,7 @@ pub(super) fn rejected(known: &mut Known, recorded: &Recorded, event: &Execution
     });
     if counts && step.undoes.is_some() {
         let (by, why) = (&event.by.id, &event.reason);
+        step.is_rejected = true;
         step.state = StepState::Skipped {
             reason: Arc::from(format!("rejected by `{by}`: {why}")),
         };
@@ -267,6 +277,7 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
     }
     step.held = None;
     step.attempts = event.attempt;
+    step.reservations.record_attempt();
     step.tokens.insert(event.attempt, event.token_hash);
     if !event.takeover {
         // A report about an earlier attempt did not end the step, so it is dropped.
@@ -282,11 +293,14 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
         inputs_digest: event.inputs_digest,
         token_hash: event.token_hash,
     });
+    if step.undoes.is_some() && Rules::recorded(event.rules).finish_rollbacks() {
+        running(known, event.run_id)?.compensating = Some(event.step_id.clone());
+    }
     Ok(())
 }
 
 fn delays_compensation(rules: u32) -> bool {
-    Rules::of(rules).is_none_or(Rules::ask_before_undoing_beside_unknown)
+    Rules::recorded(rules).ask_before_undoing_beside_unknown()
 }
 
 pub(super) fn accepted(known: &mut Known, event: &StepAccepted) -> Fold {
@@ -323,112 +337,21 @@ pub(super) fn reported(known: &mut Known, event: &Arc<StepReported>) -> Fold {
     if step.earlier_report(event.attempt).is_some() {
         return Err("it was reported before".to_owned());
     }
+    step.report = Some(Arc::clone(event));
     if is_over && event.outcome == ReportedOutcome::Failed {
         step.doubts.remove(&event.attempt);
+        outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;
     }
-    step.report = Some(Arc::clone(event));
     Ok(())
-}
-
-/// Applies what a person said of a step after its run had failed. The next run begins with the step as
-/// it is left here.
-pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
-    let version = known.head.version + 1;
-    let Stage::Failed { stop, .. } = &known.stage else {
-        return Err("only after a run that failed is a step resolved".to_owned());
-    };
-    let may_retry = stop.code.may_retry();
-    let step = step_of_last_run(known, event.run_id, &event.step_id)?;
-    if !may_retry && (step.doubts.is_empty() || event.resolution == Resolution::Retry) {
-        return Err("it would go round a decision".to_owned());
-    }
-    if !step.may_be_resolved() || step.resolved_after(event.run_id).is_some() {
-        return Err("nobody has to say what became of the step".to_owned());
-    }
-    match event.resolution {
-        Resolution::Done => {
-            step.over_at = version;
-            let output = Arc::new(event.output.clone().unwrap_or_default());
-            step.state = StepState::Completed {
-                weight: weight(&output),
-                deviations: 0,
-                output,
-            };
-            step.doubts.clear();
-            step.report = None;
-            step.failure = None;
-            step.awaits_worker_since = None;
-        }
-        Resolution::NotDone => step.doubts.clear(),
-        // The earlier attempt stays in doubt.
-        Resolution::Retry => {}
-    }
-    step.resolved = Some(Arc::clone(event));
-    Ok(())
-}
-
-/// Applies inputs that a person gave. A vote that was awaited on the old ones is awaited no more.
-pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
-    let has_failed = matches!(known.stage, Stage::Failed { .. });
-    let step = if has_failed {
-        step_to_change(known, event.run_id, &event.step_id)?
-    } else {
-        moving_step(known, event.run_id, &event.step_id)?
-    };
-    let is_to_come = step.given().is_none() && step.doubts.is_empty();
-    if !is_to_come || (!has_failed && step.open_block().is_none()) {
-        return Err("nobody can correct the step now".to_owned());
-    }
-    step.block = None;
-    step.corrected = Some(Arc::clone(event));
-    step.keeps_approval =
-        step.blocks > 0 && Rules::of(event.rules).is_none_or(Rules::keep_approval_after_correction);
-    Ok(())
-}
-
-/// Applies that a step is to be done again which was over.
-pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
-    let step = step_to_change(known, event.run_id, &event.step_id)?;
-    if step.given().is_none() || step.undoes.is_some() {
-        return Err("the step was not over".to_owned());
-    }
-    *step = Step {
-        state: StepState::Pending,
-        generation: step.generation + 1,
-        reopened_after: step.attempts,
-        tries: 0,
-        judgement: None,
-        block: None,
-        tokens: BTreeMap::new(),
-        report: None,
-        failure: None,
-        resolved: None,
-        ..step.clone()
-    };
-    Ok(())
-}
-
-/// Returns a step of a failed run that may go on otherwise.
-fn step_to_change<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
-    let Stage::Failed {
-        stop,
-        run: Some(last),
-        ..
-    } = &known.stage
-    else {
-        return Err("only after a run that failed is a step changed".to_owned());
-    };
-    if !stop.code.may_retry() || last.has_undone() {
-        return Err("the run does not go on".to_owned());
-    }
-    step_of_last_run(known, run, id)
 }
 
 /// Applies a success. The first success for a step's key counts, whichever attempt brought it. It
 /// counts even if a later attempt has failed meanwhile, and after the end of the run.
 pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
     let version = known.head.version + 1;
+    let supplier = supplier(known, event);
     let step = step_of_last_run(known, event.run_id, &event.step_id)?;
+    let is_late = !step.in_flight();
     if event.attempt <= step.reopened_after || event.attempt > step.attempts {
         return Err(format!("attempt {} was never started", event.attempt));
     }
@@ -453,10 +376,62 @@ pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
             step.failure = None;
             step.awaits_worker_since = None;
             step.over_at = version;
+            step.completed_at = Some(at);
+            step.influences.extend(supplier.map(Arc::new));
+            if is_late {
+                outcome_became_known(known, event.run_id, &event.step_id, event.rules)?;
+            }
             ended_well(known, event.run_id, at)
         }
         _ => Err("the step has ended before".to_owned()),
     }
+}
+
+/// Who supplied the output of a step: the sender of a signal with data, or a user who reported it.
+fn supplier(known: &Known, event: &StepCompleted) -> Option<Influence> {
+    let (id, step) = (&event.step_id, known.effective(&event.step_id)?);
+    if let Some(name) = step.signal_name() {
+        let signal = known.signals.get(&name).filter(|it| it.data.is_some())?;
+        return Some(Influence::new(
+            ChangeKind::Signal,
+            id,
+            &signal.by,
+            signal.signalled_at,
+            None,
+        ));
+    }
+    let report = step
+        .state?
+        .report
+        .as_ref()
+        .filter(|it| it.output.is_some())?;
+    let user = report.by.as_ref().filter(|it| it.kind == ActorType::User)?;
+    Some(Influence::new(
+        ChangeKind::Output,
+        id,
+        user,
+        report.reported_at,
+        None,
+    ))
+}
+
+/// Updates the rollback after the outcome of a step has become known late.
+pub(super) fn outcome_became_known(known: &mut Known, run: RunId, id: &StepId, rules: u32) -> Fold {
+    if !Rules::recorded(rules).finish_rollbacks() {
+        return Ok(());
+    }
+    let is_ended = known.is_ended();
+    let run = last_run(known, run)?;
+    run.reconsider_compensations();
+    // While the run lasts, the executor records this with an event of its own.
+    let completed = run
+        .steps
+        .get(id)
+        .filter(|it| is_ended && it.output().is_some());
+    if let Some(reversed) = completed.and_then(|it| it.undoes.clone()) {
+        run.mark_undone(&reversed);
+    }
+    Ok(())
 }
 
 fn ended_well(known: &mut Known, run: RunId, at: Timestamp) -> Fold {
@@ -489,7 +464,7 @@ pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
         let doubt = Doubt {
             since: event.failed_at,
             code: event.error_code.clone(),
-            delays_compensation: event.native.is_none() && delays_compensation(event.rules),
+            delays_compensation: delays_compensation(event.rules),
         };
         step.doubts.insert(event.attempt, doubt);
     }
@@ -549,8 +524,6 @@ pub(super) fn compensated(known: &mut Known, event: &StepCompensated) -> Fold {
     if !is_done {
         return Err("nothing has undone the step".to_owned());
     }
-    let undone = step(known, event.run_id, &event.step_id)?;
-    undone.undone = true;
-    undone.doubts.clear();
+    run.mark_undone(&event.step_id);
     Ok(())
 }

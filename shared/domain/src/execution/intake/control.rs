@@ -193,27 +193,31 @@ pub fn retry_from(
             else {
                 return Err(Rejection::NotFailed(known.status()));
             };
-            if !stop.code.may_retry() {
+            let compensations = retried_compensations(known, from);
+            let resumes_plan = compensations.is_empty();
+            if resumes_plan && !stop.code.may_retry() {
                 return Err(Rejection::RetryNotPermitted(stop.code));
             }
             if known.head.version >= known.rules.events_max() {
                 return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
             }
-            if last.as_ref().is_some_and(Run::has_undone) {
+            if resumes_plan && last.as_ref().is_some_and(Run::has_undone) {
                 return Err(Rejection::Undone(run));
             }
             let confirmed = match last {
-                Some(last) => confirmed(known, last, confirm)?,
+                Some(last) => confirmed(known, last, confirm, &compensations)?,
                 None => Vec::new(),
             };
+            let failed_step = stop.step.as_ref().filter(|_| resumes_plan);
             Ok(vec![
                 RetryRequested {
                     execution_id: known.id,
                     run_id: run,
                     by: by.clone(),
                     reason: reason.map(str::to_owned),
-                    from: from.or(stop.step.as_ref()).cloned(),
+                    from: from.or(failed_step).cloned(),
                     confirmed,
+                    compensations,
                     requested_at: now,
                     rules: RULES,
                 }
@@ -223,14 +227,35 @@ pub fn retry_from(
     }
 }
 
+/// The compensation steps that a retry of a failed run repeats. It is empty if the retry resumes the plan instead,
+/// which it does if that is still possible and `from` does not name a compensation.
+pub fn retried_compensations(known: &Known, from: Option<&StepId>) -> Vec<StepId> {
+    let Stage::Failed {
+        stop,
+        run: Some(run),
+        ..
+    } = &known.stage
+    else {
+        return Vec::new();
+    };
+    let can_resume = stop.code.may_retry() && !run.has_undone();
+    let unfinished = run.unfinished_compensations();
+    let wanted = unfinished.filter(|id| from.map_or(!can_resume, |from| from == *id));
+    wanted
+        .filter(|_| known.rules.finish_rollbacks())
+        .cloned()
+        .collect()
+}
+
 /// The steps that keep a failed run from going on: they may have been done, and nobody has said what
 /// became of them.
 pub fn unresolved(known: &Known, run: RunId) -> Vec<StepId> {
     let last = known.run().filter(|last| last.id(known.id) == run);
     let is_over = matches!(known.stage, Stage::Failed { .. });
+    let compensations = retried_compensations(known, None);
     match last
         .filter(|_| is_over)
-        .map(|last| confirmed(known, last, &[]))
+        .map(|last| confirmed(known, last, &[], &compensations))
     {
         Some(Err(Rejection::MayHaveBeenDone(open))) => open,
         Some(Ok(_) | Err(_)) | None => Vec::new(),
@@ -239,14 +264,20 @@ pub fn unresolved(known: &Known, run: RunId) -> Vec<StepId> {
 
 /// Returns the steps to repeat although they may have been done. Fails unless the caller has
 /// confirmed every step that a person must agree to, or somebody has said so before.
-fn confirmed(known: &Known, run: &Run, confirm: &[StepId]) -> Result<Vec<StepId>, Rejection> {
+fn confirmed(
+    known: &Known,
+    run: &Run,
+    confirm: &[StepId],
+    compensations: &[StepId],
+) -> Result<Vec<StepId>, Rejection> {
     let steps = &run.judged.compiled.plan.steps;
     if let Some(unknown) = confirm.iter().find(|id| !run.steps.contains_key(*id)) {
         return Err(Rejection::StepNotFound(unknown.clone()));
     }
     let in_doubt = steps.iter().filter(|step| {
         let state = run.steps.get(&step.id);
-        state.is_some_and(|state| !state.doubts.is_empty())
+        let is_repeated = compensations.is_empty() || compensations.contains(&step.id);
+        is_repeated && state.is_some_and(|state| !state.doubts.is_empty())
     });
     let id = run.id(known.id);
     let (confirmed, open): (Vec<_>, Vec<_>) = in_doubt.partition(|step| {

@@ -29,7 +29,6 @@ use crate::{
     execution::{
         state::{Known, Run, Stage},
         step::StepState,
-        steps,
     },
     schema::{findings::INVALID_VALUE, join, misspelt},
 };
@@ -89,9 +88,10 @@ pub fn retry_changed(
     if requested.is_empty() {
         return Ok(requested);
     }
+    let compensations = control::retried_compensations(known, changes.from.as_ref());
     let again = match &changes.from {
-        Some(from) => done_after(run, from)?,
-        None => BTreeSet::new(),
+        Some(from) if compensations.is_empty() => done_after(run, from)?,
+        Some(_) | None => BTreeSet::new(),
     };
     let facts = &run.judged.verdict.facts.steps;
     let changes_something = |id: &&&StepId| {
@@ -114,7 +114,11 @@ pub fn retry_changed(
     for (id, inputs) in &changes.inputs {
         let step = planned(run, id)?;
         let state = run.steps.get(id);
-        let is_over = state.is_some_and(|state| state.given().is_some()) && !again.contains(id);
+        let is_over = if compensations.is_empty() {
+            state.is_some_and(|state| state.given().is_some()) && !again.contains(id)
+        } else {
+            !compensations.contains(id)
+        };
         if is_over || state.is_some_and(|state| !state.doubts.is_empty()) {
             return Err(Rejection::NotToCorrect(id.clone()));
         }
@@ -216,7 +220,7 @@ fn fits(
         return refused(vec![finding("", message)]);
     }
     let (mut secrets, mut findings) = (Vec::new(), Vec::new());
-    let present = known.run().and_then(|run| steps::inputs(run, step).ok());
+    let present = known.effective_of(step).inputs().ok();
     for bound in binding::find(inputs) {
         if let Ok(Binding::Secret(_)) = bound.binding {
             secrets.push(bound.path);

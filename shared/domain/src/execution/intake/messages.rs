@@ -1,5 +1,7 @@
 //! What people and programs tell an execution while it is open: signals and comments.
 
+use std::collections::BTreeSet;
+
 use contracts::{
     events::{
         RULES,
@@ -12,7 +14,7 @@ use contracts::{
 use serde_json::Value;
 
 use super::rejection::{Decision, Rejection, open};
-use crate::execution::state::Known;
+use crate::execution::{effective::EffectiveStep, state::Known, steps::awaits_signal};
 
 /// The most signals that an execution takes. All of them are in its state.
 const SIGNALS_MAX: usize = 100;
@@ -38,6 +40,15 @@ pub fn signal(
         };
     }
     open(known)?;
+    if let Some(expected) =
+        expected_signals(known).filter(|_| known.rules.reject_unawaited_signals())
+        && !expected.contains(name)
+    {
+        return Err(Rejection::SignalNotAwaited {
+            name: name.clone(),
+            awaited: expected.into_iter().collect(),
+        });
+    }
     if known.signals.len() >= SIGNALS_MAX {
         return Err(Rejection::TooManySignals(SIGNALS_MAX));
     }
@@ -54,13 +65,26 @@ pub fn signal(
     ])
 }
 
+/// The signals that steps wait for, or will. Returns `None` while the plan or one of the names is unknown.
+fn expected_signals(known: &Known) -> Option<BTreeSet<SignalName>> {
+    known.compiled()?;
+    let steps = known.effective_steps();
+    let waiting = steps.filter(|step| awaits_signal(step.planned) && !step.is_skipped());
+    waiting.map(EffectiveStep::signal_name).collect()
+}
+
 /// Records a comment. The same one by the same person, sent twice, is one.
 pub fn comment(known: &Known, text: &str, by: &Actor, now: Timestamp) -> Decision {
-    let last = known.comment.as_ref();
+    let last = known.comments.back();
     if last.is_some_and(|last| last.by.id == by.id && last.text == text) {
         return Ok(Vec::new());
     }
-    open(known)?;
+    // Approvers also discuss compensations, while nothing else can be requested.
+    let is_rolling_back =
+        known.stop.is_some() && known.run().is_some_and(|run| run.to_undo().is_some());
+    if !is_rolling_back || known.head.version >= known.rules.events_max() {
+        open(known)?;
+    }
     Ok(vec![
         ExecutionCommented {
             execution_id: known.id,

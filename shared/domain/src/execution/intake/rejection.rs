@@ -43,8 +43,12 @@ pub enum Rejection {
     BlockSuperseded(BlockId),
     #[error("the time to vote ended at {0}")]
     ApprovalExpired(Timestamp),
-    #[error("who asked for it cannot vote on it; another person has to")]
+    #[error("the requester cannot vote on their own request: another approver must")]
     RequesterCannotVote,
+    #[error(
+        "`{0}` wrote or changed the inputs of this step, and so cannot approve it: another approver must"
+    )]
+    AuthorCannotApprove(PrincipalId),
     #[error("`{0}` may not vote on this step")]
     NotEligible(PrincipalId),
     #[error("`{0}` may vote on this step from {1} on")]
@@ -71,12 +75,19 @@ pub enum Rejection {
     NotRunning(Status),
     #[error("run `{0}` is not paused")]
     NotPaused(RunId),
-    #[error("only a run that failed is tried again: the execution is {0}")]
+    #[error("only a failed run can be retried or resolved: the execution is {0}")]
     NotFailed(Status),
     #[error("the run ended with `{}`: to try it again would go round that decision", .0.as_str())]
     RetryNotPermitted(FailureCode),
-    #[error("run `{0}` was compensated, so it cannot be retried")]
+    #[error("run `{0}` was compensated, so its plan cannot resume")]
     Undone(RunId),
+    #[error(
+        "step `{0}` cannot be repeated during the rollback: resolve it as done or not done, or wait until the \
+         rollback has ended"
+    )]
+    RollingBack(StepId),
+    #[error("the compensation of step `{0}` is running: wait until it has ended")]
+    BeingCompensated(StepId),
     #[error(
         "its caller has received the failure and may have repeated the request: check that, then retry this \
          execution individually"
@@ -111,8 +122,7 @@ pub enum Rejection {
         reason: String,
     },
     #[error(
-        "`{0}` cannot say what became of this step: another person has to who did not ask for it, and \
-         never an agent"
+        "`{0}` cannot resolve this step: that requires a user who neither requested it nor changed its inputs"
     )]
     MayNotResolve(PrincipalId),
     #[error("the output does not match the action's schema: pass a complete `output` (`--output`)")]
@@ -122,6 +132,11 @@ pub enum Rejection {
         name: SignalName,
         by: PrincipalId,
         at: Timestamp,
+    },
+    #[error("no step waits for the signal `{name}`: {}", expected(.awaited))]
+    SignalNotAwaited {
+        name: SignalName,
+        awaited: Vec<SignalName>,
     },
     #[error("the execution has {0} signals, and takes no more")]
     TooManySignals(usize),
@@ -152,7 +167,7 @@ impl Rejection {
             Self::NotSupportedYet(_) => "NOT_SUPPORTED_YET",
             Self::NoOpenBlock(_) | Self::BlockSuperseded(_) => "NO_OPEN_BLOCK",
             Self::ApprovalExpired(_) => "APPROVAL_EXPIRED",
-            Self::RequesterCannotVote => "REQUESTER_CANNOT_APPROVE",
+            Self::RequesterCannotVote | Self::AuthorCannotApprove(_) => "REQUESTER_CANNOT_APPROVE",
             Self::NotEligible(_) | Self::NotEligibleYet(..) | Self::NoLongerEligible(_) => {
                 "NOT_ELIGIBLE"
             }
@@ -166,13 +181,14 @@ impl Rejection {
             Self::RunEnded(_) => "RUN_ENDED",
             Self::NotRunning(_) => "NOT_RUNNING",
             Self::NotPaused(_) => "NOT_PAUSED",
-            Self::NotFailed(_) => "NOT_FAILED",
+            Self::NotFailed(_) | Self::RollingBack(_) | Self::BeingCompensated(_) => "NOT_FAILED",
             Self::RetryNotPermitted(_) | Self::Undone(_) | Self::Collected => "RETRY_NOT_PERMITTED",
             Self::MayHaveBeenDone(_) | Self::WasDone(_) => "MAY_HAVE_BEEN_DONE",
             Self::NothingToResolve(_) => "NOTHING_TO_RESOLVE",
             Self::AlreadyResolved { .. } => "ALREADY_RESOLVED",
             Self::AlreadySignalled { .. } => "ALREADY_SIGNALLED",
             Self::TooManySignals(_)
+            | Self::SignalNotAwaited { .. }
             | Self::NotToCorrect(_)
             | Self::InputsInvalid(_)
             | Self::OutputInvalid(_) => "INVALID_INPUT",
@@ -195,6 +211,14 @@ impl Rejection {
         } else {
             &[]
         }
+    }
+}
+
+fn expected(signals: &[SignalName]) -> String {
+    let names: Vec<_> = signals.iter().map(|name| format!("`{name}`")).collect();
+    match names.as_slice() {
+        [] => "the plan expects no signal".to_owned(),
+        names => format!("the plan expects {}", names.join(", ")),
     }
 }
 

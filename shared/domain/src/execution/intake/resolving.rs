@@ -1,4 +1,4 @@
-//! Resolving a step: a person says what became of it, after its run has failed.
+//! Resolving a step: an operator records its outcome, during a rollback or after the run has failed.
 
 use contracts::{
     event::Event,
@@ -15,13 +15,15 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
-    control::retry,
+    control::{Retry, retried_compensations, retry_from},
     rejection::{Decision, Rejection},
 };
 use crate::{
     binding,
     catalogue::Catalogue,
     execution::{
+        effective::EffectiveStep,
+        rules::Rules,
         state::{Known, Run, Stage},
         step::Step,
         steps::asks_people,
@@ -64,24 +66,21 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
             })
         };
     }
-    if let Stage::Failed { run: None, .. } = &known.stage {
-        return Err(Rejection::NothingToResolve(answer.step.clone()));
+    if let (Some(named), Stage::Failed { run: Some(run), .. } | Stage::Running(run)) =
+        (answer.run, &known.stage)
+        && (known.is_ended() || known.stop.is_some())
+    {
+        let last = run.id(known.id);
+        if named.execution != known.id || named.number > last.number {
+            return Err(Rejection::RunNotFound(named));
+        }
+        if named != last {
+            return Err(Rejection::RunEnded(named));
+        }
     }
-    let (run, code) = failed_run(known, answer.run)?;
-    let state = run.steps.get(&answer.step);
-    // An unknown outcome can be recorded even if the run cannot resume.
-    let is_in_doubt = state.is_some_and(|state| !state.doubts.is_empty());
-    let only_records = is_in_doubt && answer.resolution != Resolution::Retry;
-    if !only_records && !code.may_retry() {
-        return Err(Rejection::RetryNotPermitted(code));
-    }
-    if !only_records && run.has_undone() {
-        return Err(Rejection::Undone(run.id(known.id)));
-    }
-    if !state.is_some_and(Step::may_be_resolved) {
-        return Err(Rejection::NothingToResolve(answer.step.clone()));
-    }
-    let is_requester = answer.by.shares_a_person_with(known.requester());
+    let run = known.check_resolution(&answer.step, answer.resolution, known.rules)?;
+    let is_requester = answer.by.shares_a_person_with(known.requester())
+        || known.effective_of(step).is_author(&answer.by, known.rules);
     let is_agent = answer.by.kind == ActorType::Agent;
     if is_agent || (is_requester && asks_people(run, &answer.step)) {
         return Err(Rejection::MayNotResolve(answer.by.id.clone()));
@@ -89,7 +88,7 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
     if let Some(output) = answer
         .output
         .as_ref()
-        .filter(|it| !is_omitted(run, &answer.step, it))
+        .filter(|it| !is_omitted(known, &answer.step, it))
     {
         let findings = misfits(known, step, output, catalogue);
         if !findings.is_empty() {
@@ -99,20 +98,91 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
     Ok(vec![resolved(known, run, answer, now)])
 }
 
-/// Returns whether an output is empty and no other step can read it. An operator then need not invent one.
-fn is_omitted(run: &Run, id: &StepId, output: &Value) -> bool {
-    let mut steps = run.judged.compiled.plan.steps.iter();
-    let may_read = |step: &PlanStep| step.id != *id && (step.has_bindings() || step.when.is_some());
-    output.as_object().is_some_and(serde_json::Map::is_empty) && !steps.any(may_read)
+impl Known {
+    /// Checks that the state permits this resolution, whoever requests it. Returns the run of the step.
+    pub(crate) fn check_resolution(
+        &self,
+        id: &StepId,
+        resolution: Resolution,
+        rules: Rules,
+    ) -> Result<&Run, Rejection> {
+        let nothing = || Rejection::NothingToResolve(id.clone());
+        let (run, stop) = match (&self.stage, &self.stop) {
+            (Stage::Failed { run, stop, .. }, _) => (run.as_ref().ok_or_else(nothing)?, stop),
+            (Stage::Running(run), Some(stop)) if rules.finish_rollbacks() => (run, stop),
+            _ => return Err(Rejection::NotFailed(self.status())),
+        };
+        if self.head.version >= rules.events_max() {
+            return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
+        }
+        let step = run.steps.get(id).ok_or_else(nothing)?;
+        let is_unknown = !step.doubts.is_empty();
+        let is_failed_compensation =
+            rules.finish_rollbacks() && step.is_given_up() && run.is_unfinished_compensation(id);
+        if !self.is_ended() {
+            let next = run
+                .compensating
+                .as_ref()
+                .filter(|it| run.to_undo() == Some(it));
+            if next.and_then(|it| run.steps.get(it)?.undoes.as_ref()) == Some(id) {
+                return Err(Rejection::BeingCompensated(id.clone()));
+            }
+            if resolution == Resolution::Retry {
+                return Err(Rejection::RollingBack(id.clone()));
+            }
+            let has_ended = step.undoes.is_none() && !step.in_flight();
+            if !(is_failed_compensation || (is_unknown && has_ended)) {
+                return Err(Rejection::NotFailed(self.status()));
+            }
+        } else if !is_failed_compensation && (!is_unknown || resolution == Resolution::Retry) {
+            // Such a resolution has a purpose only if the plan can resume.
+            if !stop.code.may_retry() {
+                return Err(Rejection::RetryNotPermitted(stop.code));
+            }
+            if run.has_undone() {
+                return Err(Rejection::Undone(run.id(self.id)));
+            }
+        }
+        let is_open = is_failed_compensation || step.may_be_resolved();
+        let is_first = step.resolved_after(run.id(self.id)).is_none();
+        (is_open && is_first).then_some(run).ok_or_else(nothing)
+    }
 }
 
-/// Resumes the execution after a step was resolved, as a retry does. Appends nothing if it cannot be retried,
-/// if another step's outcome is still unknown, or if the caller may have repeated the request.
+/// Returns whether an output is empty and no other step can read it. An operator then need not invent one.
+fn is_omitted(known: &Known, id: &StepId, output: &Value) -> bool {
+    let may_read = |step: EffectiveStep<'_>| {
+        let is_conditional = step.planned.when.is_some() && step.planned.id != *id;
+        is_conditional || step.sources().contains(id)
+    };
+    output.as_object().is_some_and(serde_json::Map::is_empty)
+        && !known.effective_steps().any(may_read)
+}
+
+/// Continues a failed execution after a step was resolved, as a retry does: with the plan, or with the resolved
+/// compensation. Appends nothing if it cannot be retried, if another step's outcome is still unknown, or if the
+/// caller may have repeated the request. A rollback that is running continues without an event.
 pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp) -> Decision {
-    if is_left_to_caller(known, run) {
+    let steps = known.steps().into_iter().flatten();
+    let resolved = steps.filter_map(|(_, step)| Some((step, step.resolved_after(run)?)));
+    let last = resolved.max_by_key(|(_, it)| it.resolved_at);
+    let compensation = last.filter(|(step, _)| step.undoes.is_some());
+    let from = compensation.map(|(_, it)| &it.step_id);
+    let resumes_rollback = !retried_compensations(known, from).is_empty();
+    if last.is_some_and(|(step, _)| step.resolved_during.is_some())
+        || !matches!(known.stage, Stage::Failed { .. })
+        || resumes_rollback != from.is_some()
+        || (!resumes_rollback && is_left_to_caller(known, run))
+    {
         return Ok(Vec::new());
     }
-    match retry(known, run, &[], by, Some(reason), now) {
+    let asked = Retry {
+        run,
+        confirm: &[],
+        by,
+        reason: Some(reason),
+    };
+    match retry_from(known, &asked, from, now) {
         Err(
             Rejection::MayHaveBeenDone(_) | Rejection::RetryNotPermitted(_) | Rejection::Undone(_),
         ) => Ok(Vec::new()),
@@ -159,9 +229,8 @@ fn earlier<'a>(known: &'a Known, answer: &Answer) -> Option<&'a StepResolved> {
     let is_it = if let Some(run) = answer.run {
         earlier.run_id == run
     } else {
-        let failed = failed_run(known, None).ok();
-        let has_failed_since = failed.is_some_and(|(run, _)| run.id(known.id) != earlier.run_id);
-        !(has_failed_since && state.may_be_resolved())
+        let is_open = known.check_resolution(&answer.step, Resolution::NotDone, known.rules);
+        is_open.is_err()
     };
     is_it.then_some(earlier)
 }
@@ -169,30 +238,6 @@ fn earlier<'a>(known: &'a Known, answer: &Answer) -> Option<&'a StepResolved> {
 fn says_the_same(earlier: &StepResolved, answer: &Answer) -> bool {
     earlier.resolution == answer.resolution
         && facts_digest(&earlier.output) == facts_digest(&answer.output)
-}
-
-/// The last run if it failed, and the reason.
-fn failed_run(known: &Known, named: Option<RunId>) -> Result<(&Run, FailureCode), Rejection> {
-    let Stage::Failed {
-        stop,
-        run: Some(run),
-        ..
-    } = &known.stage
-    else {
-        return Err(Rejection::NotFailed(known.status()));
-    };
-    let last = run.id(known.id);
-    match named {
-        Some(named) if named.execution != known.id || named.number > last.number => {
-            return Err(Rejection::RunNotFound(named));
-        }
-        Some(named) if named != last => return Err(Rejection::RunEnded(named)),
-        Some(_) | None => {}
-    }
-    if known.head.version >= known.rules.events_max() {
-        return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
-    }
-    Ok((run, stop.code))
 }
 
 /// All faults of an output that a person gives. It has to fit the action as a worker's output does.

@@ -39,6 +39,10 @@ pub fn approve(known: &Known, ballot: &Ballot, note: Option<&str>, now: Timestam
         return Ok(Vec::new());
     }
     let (run, block) = votable(known, ballot, now)?;
+    let step = known.effective(&ballot.step);
+    if step.is_some_and(|step| step.is_author(&ballot.by, known.rules)) {
+        return Err(Rejection::AuthorCannotApprove(ballot.by.person().clone()));
+    }
     if ballot.plan_hash.is_none() && block.opened.approval.plan_hash_required {
         return Err(Rejection::PlanHashRequired);
     }

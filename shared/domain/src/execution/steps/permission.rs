@@ -69,7 +69,7 @@ pub(super) fn of(
         }
         Some(_) => Permission::Given,
         None => Permission::ByPeople {
-            rule: approval(verdict),
+            rule: approval(state, verdict),
             reason: block_reason(run, step, state, verdict),
         },
     }
@@ -88,14 +88,14 @@ pub(in crate::execution) fn leave(
         Verdict::Blocked => None,
         Verdict::Autonomous
             if !by_people(run, verdict)
-                && !state.keeps_approval
+                && state.kept_approval.is_none()
                 && run.doubt_about_undone(step).is_none() =>
         {
             Some(Leave::Policy)
         }
         Verdict::Autonomous | Verdict::Assist => {
             let plan_hash = run.judged.compiled.deterministic_hash;
-            let (rule, tier) = (approval(verdict), verdict.tier);
+            let (rule, tier) = (approval(state, verdict), verdict.tier);
             let block = state.block.as_ref();
             block
                 .is_some_and(|block| stands(block, &rule, tier, inputs_digest, plan_hash))
@@ -106,7 +106,9 @@ pub(in crate::execution) fn leave(
 
 /// Returns whether people approve the step before it runs.
 pub(in crate::execution) fn asks_people(run: &Run, step: &StepId) -> bool {
-    run.steps.get(step).is_some_and(|it| it.keeps_approval)
+    run.steps
+        .get(step)
+        .is_some_and(|it| it.kept_approval.is_some())
         || run
             .verdict(step)
             .is_none_or(|verdict| by_people(run, verdict) || verdict.verdict != Verdict::Autonomous)
@@ -126,6 +128,7 @@ fn question(
     basis: Basis,
 ) -> Option<ProposalReason> {
     let (judged_by, catalogue, inputs_known) = if let Some(judgement) = &state.judgement {
+        let judgement = &judgement.event;
         let same = judgement.inputs_digest == inputs_digest;
         (judgement.policy_version, judgement.catalogue, same)
     } else {
@@ -140,7 +143,7 @@ fn question(
     let is_planned = state.judgement.is_none() && state.corrected.is_none();
     if !inputs_known && is_planned && !step.has_bindings() {
         Some(ProposalReason::AboutToStart)
-    } else if !inputs_known {
+    } else if !inputs_known || state.needs_verdict {
         Some(ProposalReason::InputsKnown)
     } else if judged_by != basis.policy_version || basis.reclassified_at > Some(catalogue) {
         Some(ProposalReason::PolicyChanged)
@@ -149,16 +152,29 @@ fn question(
     }
 }
 
-/// The approval that policy asks for. If it asks for none, as in `mode: assist`, that is one person with
-/// the grant, within a day. A step of high risk needs a voter who has seen the plan.
-fn approval(verdict: &StepVerdict) -> ApprovalRule {
-    verdict.approval.clone().unwrap_or_else(|| ApprovalRule {
-        quorum: 1,
-        eligible: [Eligible::Grant("execution.approve".to_owned())].into(),
-        expires_after_ms: 24 * 60 * 60 * 1000,
-        plan_hash_required: verdict.tier >= RiskTier::High,
-        deputies: [].into(),
-    })
+/// The approval that policy requires. If it requires none, as in `mode: assist`, one approver is enough: one of
+/// those that the step required earlier, or else anyone with the grant, within a day. At high risk, a vote must
+/// name the plan.
+fn approval(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
+    if let Some(rule) = &verdict.approval {
+        return rule.clone();
+    }
+    let plan_hash_required = verdict.tier >= RiskTier::High;
+    match &state.kept_approval {
+        Some(kept) => ApprovalRule {
+            quorum: 1,
+            plan_hash_required,
+            ..kept.clone()
+        },
+        None => ApprovalRule {
+            quorum: 1,
+            eligible: [Eligible::Grant("execution.approve".to_owned())].into(),
+            expires_after_ms: 24 * 60 * 60 * 1000,
+            plan_hash_required,
+            deputies: [].into(),
+            edit_and_approve: false,
+        },
+    }
 }
 
 /// Returns whether an earlier block, with its votes, still answers the question.
@@ -177,14 +193,14 @@ fn stands(
 }
 
 fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict) -> String {
-    if state.keeps_approval && verdict.verdict == Verdict::Autonomous {
-        return "the step required approval before its inputs were corrected".to_owned();
+    if state.kept_approval.is_some() && verdict.verdict == Verdict::Autonomous {
+        return "the step required approval before it was corrected or retried".to_owned();
     }
     if !verdict.reasons.is_empty() {
         return verdict.reasons.join("; ");
     }
     if run.doubt_about_undone(step).is_some() {
-        "a human says whether there is something to undo".to_owned()
+        "an approver decides whether to compensate".to_owned()
     } else {
         "a human approves every step in this mode".to_owned()
     }

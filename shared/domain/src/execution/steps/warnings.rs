@@ -1,32 +1,32 @@
 //! What approvers must know about a step before they read the reasons of its policy.
 
-use contracts::{plan::PlanStep, wording::plain};
+use contracts::{
+    facts::{ApprovalRule, Eligible},
+    wording::plain,
+};
 use serde_json::Value;
 
 use crate::{
     catalogue::InstalledSkill,
-    execution::{rules::Rules, state::Run, step::Step},
+    execution::{effective::EffectiveStep, state::Run},
     schema::misspelt,
 };
 
 /// The most misspelt inputs that are reported.
 const MISSPELT_MAX: usize = 3;
 
-/// Returns `reason`, preceded by any unknown outcome and by inputs that the tool may ignore.
+/// Returns `reason`, preceded by any unknown outcome, by inputs that the tool may ignore, and by a quorum that
+/// cannot be reached.
 pub(super) fn before(
     reason: String,
-    rules: Rules,
     run: &Run,
-    (step, state): (&PlanStep, &Step),
-    skill: &InstalledSkill,
+    step: EffectiveStep<'_>,
+    (rule, skill): (&ApprovalRule, &InstalledSkill),
     inputs: &Value,
 ) -> String {
-    let doubt = run
-        .doubt_about_undone(step)
-        .or_else(|| state.in_doubt_with_error());
-    let doubt = doubt.filter(|_| rules.ask_before_repeat());
-    let action = skill.metadata.actions.get(&step.action);
-    let action = action.filter(|_| rules.warn_of_misspelt_inputs());
+    let doubt = run.doubt_about_undone(step.planned);
+    let doubt = doubt.or_else(|| step.state?.in_doubt_with_error());
+    let action = skill.metadata.actions.get(&step.planned.action);
     let misspelt = action
         .into_iter()
         .flat_map(|it| misspelt::fields(&it.input, &Value::Null, inputs));
@@ -34,6 +34,35 @@ pub(super) fn before(
         let (path, name) = (plain(&path), plain(name));
         format!("the tool may ignore the unknown input `{path}`, which resembles `{name}`")
     });
-    let parts: Vec<String> = doubt.into_iter().chain(misspelt).chain([reason]).collect();
-    parts.join("; ")
+    let warnings = doubt
+        .into_iter()
+        .chain(misspelt)
+        .chain(too_few_approvers(step, rule));
+    warnings.chain([reason]).collect::<Vec<_>>().join("; ")
+}
+
+/// Reports a rule that names too few approvers besides the authors of the inputs.
+fn too_few_approvers(step: EffectiveStep<'_>, rule: &ApprovalRule) -> Option<String> {
+    let authors = step.author_names();
+    if authors.is_empty() || rule.edit_and_approve {
+        return None;
+    }
+    let mut left = 0;
+    for approver in rule
+        .eligible
+        .iter()
+        .chain(rule.deputies.iter().map(|it| &it.who))
+    {
+        match approver {
+            Eligible::Grant(_) => return None,
+            Eligible::Principal(id) => left += u32::from(!authors.contains(id)),
+        }
+    }
+    (left < rule.quorum).then(|| {
+        format!(
+            "the quorum of {} cannot be reached, because approvers changed the inputs: reject the step and request \
+             it with the right inputs",
+            rule.quorum
+        )
+    })
 }

@@ -55,6 +55,7 @@ pub fn resumed(mut world: World) -> World {
 
 pub fn retried(mut world: World) -> World {
     let event = RetryRequested {
+        compensations: Vec::new(),
         execution_id: execution_id(),
         run_id: run_id(&world),
         by: who("ann"),

@@ -55,6 +55,7 @@ pub fn blocked() -> Ruling {
 
 pub fn rule(quorum: u32) -> ApprovalRule {
     ApprovalRule {
+        edit_and_approve: false,
         quorum,
         eligible: [Eligible::Grant("execution.approve".to_owned())].into(),
         expires_after_ms: u64::try_from(HOUR).unwrap(),
@@ -168,6 +169,7 @@ fn facts(plan: &Plan) -> Facts {
 
 pub fn step_facts(step: &PlanStep, inputs_known: bool) -> StepFacts {
     StepFacts {
+        other_payments: None,
         uses: step.uses.clone(),
         action: step.action.clone(),
         publisher: "acme".to_owned(),

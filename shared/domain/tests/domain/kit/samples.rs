@@ -149,6 +149,7 @@ pub fn sample(name: EventName, world: &World) -> Event {
         }
         .into(),
         EventName::RetryRequested => intake::RetryRequested {
+            compensations: Vec::new(),
             execution_id,
             run_id,
             by,
@@ -598,6 +599,16 @@ pub fn sample(name: EventName, world: &World) -> Event {
             catalogue: None,
             facts_digest: None,
             rules,
+        }
+        .into(),
+        EventName::BudgetUpdated => verifier::BudgetUpdated {
+            name: "refunds".to_owned(),
+            window: "2026-03".to_owned(),
+            change: contracts::limit::BudgetChange::Imported(Digest::of(b"refunds")),
+            reserved: contracts::limit::Tally::default(),
+            imported: [].into(),
+            updated_at: time,
+            rules: RULES,
         }
         .into(),
         EventName::IncidentRaised => host::IncidentRaised {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use contracts::{
     ids::WorkspaceId,
     position::StreamId,
-    subject::{REPUBLISHED_ROOT, ROOT},
+    subject::{AggregateKind, REPUBLISHED_ROOT, ROOT},
 };
 use serde_json::{Map, Value, json};
 
@@ -20,6 +20,7 @@ use crate::{
 /// A metadata key for the number of streams. It allows a clear error if a service starts with another number.
 const STREAM_COUNT: &str = "control-plane.streams";
 
+const SUBJECTS: &str = "subjects";
 const MAX_PER_SUBJECT: &str = "max_msgs_per_subject";
 const REFUSE_MORE_PER_SUBJECT: &str = "discard_new_per_subject";
 
@@ -33,6 +34,9 @@ pub(super) struct Stream {
     /// Values that an older log may have for some settings. Services accept them, and [`super::install`]
     /// updates them.
     older: Map<String, Value>,
+    /// The subjects of a log that was created before budgets were part of it. Readers accept them, and
+    /// [`super::install`] adds the missing ones.
+    older_subjects: Option<Value>,
     /// True if the stream holds events.
     pub is_of_log: bool,
 }
@@ -58,7 +62,7 @@ impl Stream {
     fn named(name: String, count: StreamCount, subjects: &[String]) -> Self {
         let settings = json!({
             "name": name,
-            "subjects": subjects,
+            SUBJECTS: subjects,
             "storage": "file",
             "retention": "limits",
             "discard": "new",
@@ -95,6 +99,7 @@ impl Stream {
             name,
             settings,
             older: Map::new(),
+            older_subjects: None,
             is_of_log: false,
         }
     }
@@ -117,7 +122,8 @@ impl Stream {
     /// The settings found in a stream, with outdated values replaced by the current ones.
     pub fn renewed(&self, found: &Map<String, Value>) -> Map<String, Value> {
         let mut settings = found.clone();
-        for name in self.older.keys() {
+        let subjects = self.lacks_budgets(found).then(|| SUBJECTS.to_owned());
+        for name in self.older.keys().chain(&subjects) {
             if let Some(wanted) = self.settings.get(name)
                 && !same(wanted, found.get(name))
             {
@@ -125,6 +131,11 @@ impl Stream {
             }
         }
         settings
+    }
+
+    pub fn lacks_budgets(&self, found: &Map<String, Value>) -> bool {
+        let older = self.older_subjects.as_ref();
+        older.is_some_and(|older| same(older, found.get(SUBJECTS)))
     }
 
     pub fn differences(
@@ -144,7 +155,9 @@ impl Stream {
             });
         }
         let settings = self.settings.iter();
-        let settings = settings.filter(|(name, _)| name.as_str() != "metadata");
+        let lacks_budgets = self.lacks_budgets(found);
+        let settings = settings
+            .filter(|(name, _)| *name != "metadata" && !(lacks_budgets && *name == SUBJECTS));
         // The old values are accepted only all together, because a mixture of old and new ones may lose
         // events.
         let is_as = |(name, older): (&String, &Value)| same(older, found.get(name));
@@ -228,6 +241,9 @@ fn log_stream(count: StreamCount, id: StreamId) -> Stream {
         // long and blocks appends. The guards do not need this limit. If the broker cannot read its data, the
         // guards miss duplicate versions, and the limit would catch only some of them.
         StreamId::Log(_) => {
+            let mut older = count.subjects(id);
+            older.retain(|it| it.split('.').nth(2) != Some(AggregateKind::Budget.as_str()));
+            stream.older_subjects = Some(json!(older));
             stream.set(MAX_PER_SUBJECT, json!(-1));
             stream.was(MAX_PER_SUBJECT, json!(1));
             stream.was(REFUSE_MORE_PER_SUBJECT, json!(true));
@@ -309,8 +325,7 @@ pub(super) fn inbox_stream(count: StreamCount, workspace: &WorkspaceId) -> Strea
     stream
 }
 
-/// The stream of totals. Each one is replaced by the next with its subject, and deleted when its window is
-/// over.
+/// The stream in which earlier releases kept the totals of budgets. Each is deleted when its window has ended.
 fn spent_stream(count: StreamCount) -> Stream {
     let mut stream = Stream::named(SPENT.to_owned(), count, &[format!("{SPENT_ROOT}.>")]);
     stream.set("allow_msg_ttl", json!(true));

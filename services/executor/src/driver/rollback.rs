@@ -1,0 +1,49 @@
+//! The incident about a rollback that left an effect in place.
+
+use contracts::subject::AggregateId;
+use domain::{
+    execution::Known,
+    incident::{COMPENSATION_FAILED, Incidents},
+};
+use host::{
+    incident::{self, Incident},
+    process::Host,
+    trouble::Trouble,
+};
+
+/// The number of failures that one incident lists. `execution.get` has all of them.
+const LISTED_MAX: usize = 3;
+
+/// Raises one incident for a failed run whose compensations did not all succeed.
+pub(super) async fn report_failure(
+    host: &Host,
+    aggregate: &AggregateId,
+    known: &Known,
+) -> Result<(), Trouble> {
+    let Some(run) = known.run().filter(|_| known.is_ended()) else {
+        return Ok(());
+    };
+    let mut failures = run.failed_compensations();
+    if failures.is_empty() {
+        return Ok(());
+    }
+    if failures.len() > LISTED_MAX {
+        let more = failures.drain(LISTED_MAX..).count();
+        failures.push(format!("and {more} more"));
+    }
+    let prefix = format!("run {}: ", run.number);
+    let incident = Incident {
+        workspace: known.workspace.clone(),
+        subject_id: aggregate.id().to_owned(),
+        code: COMPENSATION_FAILED,
+        cause: format!("{prefix}{}", failures.join("; ")),
+        about: aggregate.to_string(),
+        event: None,
+    };
+    // Resolving the incident wakes the execution, which must not raise it again.
+    let is_known = |earlier: &Incidents| {
+        let mut earlier = earlier.raised.values().map(|it| &it.raised);
+        earlier.any(|it| it.code == COMPENSATION_FAILED && it.cause.starts_with(&prefix))
+    };
+    Ok(incident::raise_unless(host, &incident, is_known).await?)
+}

@@ -1,0 +1,214 @@
+//! Verdicts on executions, with the budgets that they depend on.
+//!
+//! A reservation is stored before its verdict. If another verifier has changed the budget since it was read, the
+//! append conflicts and the step is evaluated again.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use async_trait::async_trait;
+use contracts::{
+    canonical::Digest, event::Event, ids::WorkspaceId, limit::Tally, record::Cause,
+    subject::AggregateId, time::Timestamp,
+};
+use domain::{budget::Budget, catalogue::Catalogue, execution::Execution};
+use futures::future::{try_join, try_join_all};
+use host::{
+    engine::Decide,
+    failpoint,
+    process::Host,
+    tracked::Tracked,
+    trouble::Trouble,
+    write::{WriteError, Writer},
+};
+use policy::{
+    limits::Slot,
+    verifier::{Budgets, Judge, MissingBudgets},
+};
+use telemetry::trace::told::Parent;
+use tokio::sync::OwnedMutexGuard;
+
+use crate::shared::Shared;
+
+/// The number of budgets that stay in memory between decisions.
+const KEPT_MAX: usize = 1024;
+/// How often a step is evaluated again after a conflict, before its wake-up is postponed.
+const TRIES_MAX: u32 = 50;
+
+pub struct Evaluator {
+    judge: Arc<Judge>,
+    /// Locked from reading a budget until its events are stored. Otherwise the verdicts of one process would
+    /// conflict with each other.
+    budgets: Shared<Budget>,
+}
+
+/// A budget that this decision has locked.
+struct Locked {
+    aggregate: AggregateId,
+    tracked: OwnedMutexGuard<Tracked<Budget>>,
+}
+
+impl Evaluator {
+    pub fn new(judge: Arc<Judge>) -> Self {
+        Self {
+            judge,
+            budgets: Shared::new(KEPT_MAX),
+        }
+    }
+
+    /// Locks the budgets in the order of their ids, so that no two decisions wait for each other.
+    async fn lock(
+        &self,
+        host: &Host,
+        workspace: &WorkspaceId,
+        slots: &BTreeSet<Slot>,
+    ) -> BTreeMap<Digest, Locked> {
+        let ids: BTreeSet<Digest> = slots.iter().map(|slot| slot.digest).collect();
+        let mut locked = BTreeMap::new();
+        for id in ids {
+            let aggregate = AggregateId::budget(workspace.clone(), &id);
+            let tracked = self.budgets.lock(host, &aggregate).await;
+            locked.insert(id, Locked { aggregate, tracked });
+        }
+        locked
+    }
+}
+
+#[async_trait]
+impl Decide<Execution> for Evaluator {
+    async fn decide(
+        &self,
+        host: &Host,
+        state: &Execution,
+        catalogue: &Catalogue,
+        now: Timestamp,
+    ) -> Result<Vec<Event>, Trouble> {
+        let judge = |budgets: &_| self.judge.execution(state, catalogue, now, budgets);
+        let (MissingBudgets(slots), known) = match (judge(&Budgets::new()), state.known()) {
+            (Ok(decision), _) => return Ok(decision.events),
+            (Err(_), None) => return Ok(Vec::new()),
+            (Err(missing), Some(known)) => (missing, known),
+        };
+        let mut locked = self.lock(host, &known.workspace, &slots).await;
+        let may_reserve = known.steps().is_some();
+        for _ in 0..TRIES_MAX {
+            let legacy = legacy_totals(host, &known.workspace, &slots);
+            let (legacy, ()) = try_join(legacy, catch_up(host, &mut locked)).await?;
+            if may_reserve {
+                failpoint::reach("limits-read");
+            }
+            let states = locked
+                .iter()
+                .map(|(id, it)| (*id, it.tracked.state.clone()));
+            let mut budgets: Budgets = states.collect();
+            let mut updates = import(&mut budgets, &slots, &legacy, now);
+            let decision = judge(&budgets).map_err(|_| {
+                Trouble::Transient(
+                    "the budgets of a step changed while it was evaluated".to_owned(),
+                )
+            })?;
+            updates.extend(decision.budget_updates);
+            if store(host, &mut locked, updates, now).await? {
+                if may_reserve {
+                    failpoint::reach("limits-taken");
+                }
+                return Ok(decision.events);
+            }
+        }
+        Err(Trouble::Transient(
+            "other verifiers keep changing the same budget".to_owned(),
+        ))
+    }
+}
+
+async fn catch_up(host: &Host, locked: &mut BTreeMap<Digest, Locked>) -> Result<(), Trouble> {
+    let reads = locked.values_mut().map(async |it| {
+        // An unreadable budget is no fault of the execution, which waits until it is repaired.
+        it.tracked
+            .catch_up(host, &it.aggregate)
+            .await
+            .map_err(|error| match error.into() {
+                Trouble::Poison { cause, .. } => {
+                    Trouble::Stuck(format!("{cause}: restore the log from a backup"))
+                }
+                other @ (Trouble::Transient(_)
+                | Trouble::Newer(_)
+                | Trouble::Stuck(_)
+                | Trouble::Fatal(_)) => other,
+            })
+    });
+    try_join_all(reads).await.map(drop)
+}
+
+/// Reads the totals that an earlier release stored for these budgets.
+async fn legacy_totals(
+    host: &Host,
+    workspace: &WorkspaceId,
+    slots: &BTreeSet<Slot>,
+) -> Result<BTreeMap<Digest, Tally>, Trouble> {
+    let ids: BTreeSet<Digest> = slots.iter().flat_map(legacy_ids).collect();
+    let totals = host.journal.spent(workspace, &Vec::from_iter(ids)).await?;
+    let parsed = totals.into_iter().map(|(id, json)| {
+        let tally = serde_json::from_slice(&json).map_err(|error| {
+            Trouble::Stuck(format!(
+                "the budget total `{id}` in the stream `CONTROL_PLANE_SPENT` is unreadable, so its steps wait: \
+                 {error}; restore the stream from a backup, or wait until the total's window has ended"
+            ))
+        })?;
+        Ok((id, tally))
+    });
+    parsed.collect()
+}
+
+/// Earlier releases did not normalise keys, so they may have stored a total under the exact ones.
+fn legacy_ids(slot: &Slot) -> impl Iterator<Item = Digest> {
+    slot.exact.into_iter().chain([slot.digest])
+}
+
+fn import(
+    budgets: &mut Budgets,
+    slots: &BTreeSet<Slot>,
+    legacy: &BTreeMap<Digest, Tally>,
+    now: Timestamp,
+) -> Vec<(Digest, Event)> {
+    let pairs = slots
+        .iter()
+        .flat_map(|slot| legacy_ids(slot).map(move |id| (slot, id)));
+    let updates = pairs.filter_map(|(slot, id)| {
+        let budget = budgets.get_mut(&slot.digest)?;
+        Some((
+            slot.digest,
+            budget.import(slot.label(), (id, legacy.get(&id)?), now)?,
+        ))
+    });
+    updates.collect()
+}
+
+/// Appends the events of budgets. Returns false after a conflict.
+async fn store(
+    host: &Host,
+    locked: &mut BTreeMap<Digest, Locked>,
+    updates: Vec<(Digest, Event)>,
+    now: Timestamp,
+) -> Result<bool, Trouble> {
+    for (id, event) in updates {
+        let Some(Locked { aggregate, tracked }) = locked.get_mut(&id) else {
+            return Ok(false);
+        };
+        let writer = Writer {
+            host,
+            aggregate,
+            cause: &Cause::default(),
+            parent: Parent::Trace,
+            now: tracked.instant(now, None),
+        };
+        match tracked.append(&writer, event).await {
+            Ok(_) => {}
+            Err(WriteError::Conflict { .. }) => return Ok(false),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(true)
+}

@@ -1,0 +1,54 @@
+//! Aggregates that concurrent wake-ups share, so that they neither load them again nor conflict with each other.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use contracts::subject::AggregateId;
+use host::{aggregate::Aggregate, process::Host, tracked::Tracked};
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
+
+pub struct Shared<A> {
+    /// The number of aggregates that are kept while nobody uses them.
+    idle_max: usize,
+    entries: Mutex<Entries<A>>,
+}
+
+struct Entries<A> {
+    /// Each aggregate with the number of its last use.
+    by_id: BTreeMap<AggregateId, (u64, Arc<AsyncMutex<Tracked<A>>>)>,
+    uses: u64,
+}
+
+impl<A: Aggregate> Shared<A> {
+    pub const fn new(idle_max: usize) -> Self {
+        Self {
+            idle_max,
+            entries: Mutex::new(Entries {
+                by_id: BTreeMap::new(),
+                uses: 0,
+            }),
+        }
+    }
+
+    /// Waits until no other task uses the aggregate, and returns what this process knows of it.
+    pub async fn lock(&self, host: &Host, id: &AggregateId) -> OwnedMutexGuard<Tracked<A>> {
+        self.entry(host, id).lock_owned().await
+    }
+
+    fn entry(&self, host: &Host, id: &AggregateId) -> Arc<AsyncMutex<Tracked<A>>> {
+        let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
+        let Entries { by_id, uses } = &mut *entries;
+        *uses += 1;
+        let unread = || (0, Arc::new(AsyncMutex::new(Tracked::unread(host))));
+        let (used, entry) = by_id.entry(id.clone()).or_insert_with(unread);
+        *used = *uses;
+        let entry = Arc::clone(entry);
+        if by_id.len() > 2 * self.idle_max {
+            let oldest = uses.saturating_sub(self.idle_max as u64);
+            by_id.retain(|_, (used, entry)| *used > oldest || Arc::strong_count(entry) > 1);
+        }
+        entry
+    }
+}

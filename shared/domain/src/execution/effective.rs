@@ -1,0 +1,239 @@
+//! A step as it would run now, after all corrections, resolutions and retries.
+//!
+//! Nothing else resolves inputs or decides who wrote them. Policy, budgets, compensation, votes, the read model
+//! and notices therefore always refer to the same step.
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    canonical::Digest,
+    facts::{Actor, Amount, StepFacts, is_digest_of},
+    ids::{PrincipalId, SignalName, StepId},
+    limit::{Reservation, Tally},
+    operations::approval::{AlikeStatus, EarlierEffect},
+    plan::{PlanStep, RiskTier},
+    time::Timestamp,
+    wording::money,
+};
+use serde_json::Value;
+
+use super::{
+    influence::Influence,
+    rules::Rules,
+    state::Known,
+    step::{Step, StepState, idempotency_key},
+    steps::awaits_signal,
+};
+use crate::binding::{self, Binding, Given, Place, Unresolved};
+
+#[derive(Debug, Clone, Copy)]
+pub struct EffectiveStep<'a> {
+    known: &'a Known,
+    pub planned: &'a PlanStep,
+    /// Absent before the first run.
+    pub state: Option<&'a Step>,
+}
+
+impl Known {
+    /// The step with this id, if there is a plan that contains it.
+    pub fn effective(&self, id: &StepId) -> Option<EffectiveStep<'_>> {
+        Some(self.effective_of(self.compiled()?.plan.step(id)?))
+    }
+
+    pub fn effective_of<'a>(&'a self, planned: &'a PlanStep) -> EffectiveStep<'a> {
+        EffectiveStep {
+            known: self,
+            planned,
+            state: self.steps().and_then(|steps| steps.get(&planned.id)),
+        }
+    }
+
+    pub fn effective_steps(&self) -> impl Iterator<Item = EffectiveStep<'_>> {
+        let steps = self.compiled().into_iter().flat_map(|it| &it.plan.steps);
+        steps.map(|planned| self.effective_of(planned))
+    }
+}
+
+impl<'a> EffectiveStep<'a> {
+    /// The inputs that a worker would receive. Fails while an output that they use is unknown.
+    pub fn inputs(self) -> Result<Value, Vec<Unresolved>> {
+        self.inputs_by(Rules::NEWEST)
+    }
+
+    /// Older rules reject more inputs, and resolve all others to the same value.
+    pub(super) fn inputs_by(self, rules: Rules) -> Result<Value, Vec<Unresolved>> {
+        if let Some(corrected) = self.state.and_then(|it| it.corrected.as_ref()) {
+            return Ok(corrected.inputs.clone());
+        }
+        // During a rollback, a step without an output will never have one.
+        let is_rolling_back = self.known.stop.is_some() || self.known.is_ended();
+        let absent = (self.planned.undoes.is_some() && is_rolling_back).then_some(Given::Nothing);
+        let given = |id: &StepId| self.known.steps()?.get(id)?.given().or(absent);
+        binding::resolving::resolve_by(rules, &self.planned.with, given)
+    }
+
+    /// The facts of the verdict on the current inputs, or `None` if policy has not evaluated them yet.
+    pub fn facts(self) -> Option<&'a StepFacts> {
+        let is_as_planned =
+            !self.planned.has_bindings() && self.state.is_none_or(|it| it.corrected.is_none());
+        let Some(judgement) = self.state.and_then(|it| it.judgement.as_ref()) else {
+            return self.planned_facts().filter(|_| is_as_planned);
+        };
+        let is_current = is_as_planned
+            || self.state.is_some_and(|it| it.output().is_some())
+            || (self.inputs())
+                .is_ok_and(|inputs| is_digest_of(&judgement.event.inputs_digest, &inputs));
+        is_current.then_some(&judgement.event.facts)
+    }
+
+    /// The facts of the plan's verdict. Those that follow from the action alone never change.
+    pub fn planned_facts(self) -> Option<&'a StepFacts> {
+        self.known
+            .judged()?
+            .verdict
+            .facts
+            .steps
+            .get(&self.planned.id)
+    }
+
+    /// The money that the step moves with its current inputs, once policy has evaluated them.
+    pub fn amount(self) -> Option<&'a Amount> {
+        self.facts()?.amount.as_ref()
+    }
+
+    /// The key under which the current effect happens at most once.
+    pub fn idempotency_key(self) -> Digest {
+        let generation = self.state.map_or(0, |it| it.generation);
+        idempotency_key(self.known.id, &self.planned.id, generation)
+    }
+
+    /// The reservation that the current effect makes in a budget.
+    pub fn reservation(self, share: Tally) -> Reservation {
+        Reservation {
+            execution_id: self.known.id,
+            step_id: self.planned.id.clone(),
+            number: self.state.map_or(0, |it| it.reservations.number()),
+            share,
+        }
+    }
+
+    /// Returns whether the step was skipped, and so has no current effect.
+    pub fn is_skipped(self) -> bool {
+        self.state
+            .is_some_and(|it| matches!(it.state, StepState::Skipped { .. }))
+    }
+
+    /// The effects that the step completed before `retry --from` reopened it, oldest first.
+    pub fn completed_effects(self) -> &'a [EarlierEffect] {
+        self.state.map_or(&[], |it| &it.earlier_effects)
+    }
+
+    /// The completed effects, followed by the first attempt with an unknown outcome.
+    pub fn earlier_effects(self) -> Vec<EarlierEffect> {
+        let doubt = self.state.and_then(|it| it.doubts.values().next());
+        let unknown = doubt.map(|it| self.effect(AlikeStatus::MayHaveBeenDone, it.since));
+        self.completed_effects()
+            .iter()
+            .cloned()
+            .chain(unknown)
+            .collect()
+    }
+
+    pub(super) fn effect(self, status: AlikeStatus, at: Timestamp) -> EarlierEffect {
+        let amount = self.amount();
+        EarlierEffect {
+            status,
+            at,
+            amount: amount.cloned(),
+            amount_text: amount.map(money),
+        }
+    }
+
+    /// The name of the signal that the step waits for, if it is a signal step and the name is known yet.
+    pub fn signal_name(self) -> Option<SignalName> {
+        if !awaits_signal(self.planned) {
+            return None;
+        }
+        let literal = || binding::known_part(binding::Forms::All, &self.planned.with);
+        let inputs = self.inputs().unwrap_or_else(|_| literal());
+        inputs.get("name")?.as_str()?.parse().ok()
+    }
+
+    /// The steps whose outputs the planned inputs use directly.
+    pub(super) fn sources(self) -> BTreeSet<StepId> {
+        let bound = binding::find(&self.planned.with);
+        let references = bound
+            .iter()
+            .flat_map(|it| &it.binding)
+            .flat_map(Binding::references);
+        let steps = references.filter_map(|reference| match &reference.place {
+            Place::Output { step, .. } => Some(step.clone()),
+            Place::Param(_) | Place::Item(_) => None,
+        });
+        steps.collect()
+    }
+
+    /// Everything that influenced the inputs after the request, oldest first: the step's own corrections, and the
+    /// corrections and supplied outputs of all steps that feed it. A later correction removes none of them,
+    /// because it may keep their values.
+    pub fn influences(self) -> Vec<&'a Influence> {
+        let steps = self.known.steps();
+        let Some(steps) = steps.filter(|it| it.values().any(|step| !step.influences.is_empty()))
+        else {
+            return Vec::new();
+        };
+        let (mut sources, mut rest) = (BTreeSet::new(), Vec::from_iter(self.sources()));
+        while let Some(id) = rest.pop() {
+            if sources.insert(id.clone()) {
+                rest.extend(
+                    self.known
+                        .effective(&id)
+                        .into_iter()
+                        .flat_map(EffectiveStep::sources),
+                );
+            }
+        }
+        let upstream = sources.iter().filter_map(|id| steps.get(id));
+        let upstream = upstream
+            .flat_map(|step| &step.influences)
+            .map(AsRef::as_ref);
+        let mut all: Vec<&Influence> = upstream.chain(self.corrections()).collect();
+        all.sort_by_key(|it| it.change.at);
+        all
+    }
+
+    /// The corrections of this step, oldest first.
+    pub fn corrections(self) -> impl Iterator<Item = &'a Influence> {
+        let own = self.state.into_iter().flat_map(|it| &it.influences);
+        own.map(AsRef::as_ref).filter(|it| it.is_correction())
+    }
+
+    /// Everyone besides the requester who wrote the inputs and therefore cannot approve the step. Below high
+    /// risk, a policy may exempt those who corrected the step itself.
+    pub fn authors(self) -> Vec<&'a Actor> {
+        let block = self.state.and_then(|it| it.block.as_ref());
+        let may_edit =
+            block.is_some_and(|it| it.opened.approval.edit_and_approve && it.tier < RiskTier::High);
+        let mut influences = self.influences();
+        influences.retain(|it| !may_edit || it.change.step_id != self.planned.id);
+        let authors = influences.into_iter().map(|it| &it.by);
+        self.known.drafted_by.iter().chain(authors).collect()
+    }
+
+    /// The names under which [`Self::authors`] act, without those of the requester.
+    pub fn author_names(self) -> BTreeSet<PrincipalId> {
+        let names = |actor: &'a Actor| [Some(&actor.id), actor.via.as_ref()].into_iter().flatten();
+        let all = self.authors().into_iter().flat_map(names);
+        let others = all.filter(|name| names(self.known.requester()).all(|own| own != *name));
+        others.cloned().collect()
+    }
+
+    /// Returns whether these rules treat `actor` like the requester because they wrote the inputs.
+    pub(super) fn is_author(self, actor: &Actor, rules: Rules) -> bool {
+        rules.separate_authors()
+            && self
+                .authors()
+                .iter()
+                .any(|it| it.shares_a_person_with(actor))
+    }
+}

@@ -1,0 +1,311 @@
+//! The events with which people change a run: resolutions, corrections and retries.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use contracts::{
+    events::{
+        executor::FailureCode,
+        intake::{
+            ReportedOutcome, Resolution, RetryRequested, StepCorrected, StepReopened, StepResolved,
+        },
+    },
+    ids::{RunId, StepId},
+    manifest::Effect,
+    operations::approval::{AlikeStatus, ChangeKind},
+    record::Recorded,
+};
+
+use super::{
+    legal::{Fold, last_run},
+    steps::{moving_step, outcome_became_known, step_of_last_run},
+};
+use crate::{
+    binding::weight,
+    execution::{
+        influence::Influence,
+        rules::Rules,
+        state::{Known, Retried, Run, Stage, Verified},
+        step::{Rollback, Step, StepState},
+    },
+};
+
+/// Records the outcome of a step. The rollback, or the next run, continues with the step as it is left here.
+pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
+    let (version, id) = (known.head.version + 1, &event.step_id);
+    let rules = Rules::recorded(event.rules);
+    let checked = known.check_resolution(id, event.resolution, rules);
+    checked.map_err(|rejection| rejection.to_string())?;
+    let is_rolling_back = !known.is_ended();
+    let step = step_of_last_run(known, event.run_id, id)?;
+    match event.resolution {
+        Resolution::Done => {
+            let output = Arc::new(event.output.clone().unwrap_or_default());
+            step.state = StepState::Completed {
+                weight: weight(&output),
+                deviations: 0,
+                output,
+            };
+            step.over_at = version;
+            step.completed_at = Some(event.resolved_at);
+            step.doubts.clear();
+            step.report = None;
+            step.failure = None;
+            step.awaits_worker_since = None;
+            let reason = Some(event.reason.as_str());
+            let influence =
+                Influence::new(ChangeKind::Output, id, &event.by, event.resolved_at, reason);
+            step.influences.push(Arc::new(influence));
+        }
+        Resolution::NotDone => step.doubts.clear(),
+        // The outcome of the earlier attempt stays unknown.
+        Resolution::Retry => {}
+    }
+    step.resolved = Some(Arc::clone(event));
+    step.resolved_during = is_rolling_back.then_some(Rollback::Current);
+    let was_done = event.resolution == Resolution::Done && step.undoes.is_none();
+    outcome_became_known(known, event.run_id, id, event.rules)?;
+    if was_done && is_rolling_back {
+        resume_unless_compensated(known);
+    }
+    Ok(())
+}
+
+/// Abandons a rollback that has reversed nothing yet, if no step has failed after all.
+fn resume_unless_compensated(known: &mut Known) {
+    let (Stage::Running(run), Some(stop)) = (&mut known.stage, &known.stop) else {
+        return;
+    };
+    let has_failed = |step: &Step| matches!(step.state, StepState::Failed { .. });
+    if stop.code != FailureCode::StepFailed
+        || run.has_undone()
+        || run.steps.values().any(has_failed)
+    {
+        return;
+    }
+    for step in run.steps.values_mut() {
+        step.resolved_during = step.resolved_during.and(Some(Rollback::Abandoned));
+        if step.undoes.is_some() {
+            *step = restarted(step, true, true);
+        }
+    }
+    known.stop = None;
+}
+
+/// Replaces the inputs of a step. An open approval request for the old inputs is withdrawn.
+pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
+    let (id, rules) = (&event.step_id, Rules::recorded(event.rules));
+    let before = known.effective(id).and_then(|it| it.inputs().ok());
+    let has_failed = matches!(known.stage, Stage::Failed { .. });
+    let is_compensation = known
+        .run()
+        .is_some_and(|run| run.is_unfinished_compensation(id));
+    let step = match (has_failed, is_compensation) {
+        (true, true) => step_of_last_run(known, event.run_id, id)?,
+        (true, false) => step_to_change(known, event.run_id, id)?,
+        (false, _) => moving_step(known, event.run_id, id)?,
+    };
+    let is_to_come = (is_compensation || step.given().is_none()) && step.doubts.is_empty();
+    if !is_to_come || (!has_failed && step.open_block().is_none()) {
+        return Err("nobody can correct the step now".to_owned());
+    }
+    if let Some(block) = step
+        .block
+        .take()
+        .filter(|_| rules.keep_approval_after_correction())
+    {
+        step.kept_approval = Some(block.opened.approval.clone());
+    }
+    step.corrected = Some(Arc::clone(event));
+    step.influences
+        .push(Arc::new(Influence::correction(event, before.as_ref())));
+    amounts_changed(last_run(known, event.run_id)?, rules);
+    Ok(())
+}
+
+/// Prepares a step that has ended to run again, as a new effect with its own key and reservation.
+pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
+    let effect = known.effective(&event.step_id).and_then(|step| {
+        let is_write = step
+            .planned_facts()
+            .is_none_or(|it| it.effect != Effect::Read);
+        let at = step.state?.completed_at.filter(|_| is_write)?;
+        Some(step.effect(AlikeStatus::Completed, at))
+    });
+    let step = step_to_change(known, event.run_id, &event.step_id)?;
+    if step.given().is_none() || step.undoes.is_some() {
+        return Err("the step was not over".to_owned());
+    }
+    // The block is dropped, but a later correction must still find the approval that the step required.
+    let rules = Rules::recorded(event.rules);
+    let approved = step
+        .block
+        .as_ref()
+        .filter(|_| rules.keep_approval_after_correction());
+    let kept_approval = approved.map(|it| it.opened.approval.clone());
+    *step = Step {
+        state: StepState::Pending,
+        generation: step.generation + 1,
+        reopened_after: step.attempts,
+        tries: 0,
+        judgement: None,
+        block: None,
+        kept_approval: kept_approval.or_else(|| step.kept_approval.clone()),
+        tokens: BTreeMap::new(),
+        report: None,
+        failure: None,
+        resolved: None,
+        completed_at: None,
+        ..step.clone()
+    };
+    step.earlier_effects.extend(effect);
+    step.influences.retain(|it| it.is_correction());
+    step.reservations.consume();
+    amounts_changed(last_run(known, event.run_id)?, rules);
+    Ok(())
+}
+
+/// Requires new verdicts, because those so far were given on another total of the plan.
+fn amounts_changed(run: &mut Run, rules: Rules) {
+    if run.judged.verdict.facts.flow.moves_money && rules.sum_current_amounts() {
+        for step in run.steps.values_mut().filter(|it| it.undoes.is_none()) {
+            step.needs_verdict = true;
+        }
+    }
+}
+
+/// Returns a step of a failed run whose plan can resume.
+fn step_to_change<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
+    let Stage::Failed {
+        stop,
+        run: Some(last),
+        ..
+    } = &known.stage
+    else {
+        return Err("only after a run that failed is a step changed".to_owned());
+    };
+    if !stop.code.may_retry() || last.has_undone() {
+        return Err("the run does not go on".to_owned());
+    }
+    step_of_last_run(known, run, id)
+}
+
+pub(super) fn retry_requested(
+    known: &mut Known,
+    recorded: &Recorded,
+    event: &RetryRequested,
+) -> Fold {
+    let Stage::Failed {
+        stop,
+        run: Some(run),
+        ..
+    } = &known.stage
+    else {
+        return Err("only a run that failed is tried again".to_owned());
+    };
+    if !event.compensations.is_empty() {
+        let (stop, run) = (stop.clone(), resumed_rollback(run, event)?);
+        (known.stop, known.stage) = (Some(stop), Stage::Running(run));
+        return Ok(());
+    }
+    if !stop.code.may_retry() {
+        return Err("a retry would go round a decision".to_owned());
+    }
+    if run.has_undone() {
+        return Err("what it would go on from was undone".to_owned());
+    }
+    let keeps_reports = Rules::recorded(event.rules).keep_reports();
+    let steps = run.steps.iter().map(|(id, step)| {
+        let step = if step.given().is_some() && step.undoes.is_none() {
+            step.clone()
+        } else {
+            restarted(step, event.confirmed.contains(id), keeps_reports)
+        };
+        let is_second_effect =
+            event.confirmed.contains(id) && is_repeated_by_worker(run, id, event);
+        let step = if is_second_effect {
+            counted_again(step)
+        } else {
+            step
+        };
+        let resolved_during = None;
+        (
+            id.clone(),
+            Step {
+                resolved_during,
+                ..step
+            },
+        )
+    });
+    known.stage = Stage::Verified(Verified {
+        judged: run.judged.clone(),
+        start: Some(run.mode),
+        retried: Some(Retried {
+            number: run.number + 1,
+            steps: steps.collect(),
+        }),
+    });
+    // A retry that is requested after the deadline removes it. Otherwise the next run could only
+    // fail for the same reason.
+    known.deadline_at = known.deadline_at.filter(|at| recorded.time() < *at);
+    known.stop = None;
+    Ok(())
+}
+
+/// The next run, which only repeats compensations. One that was never approved still requires approval.
+fn resumed_rollback(last: &Run, event: &RetryRequested) -> Fold<Run> {
+    let mut run = Run {
+        number: last.number + 1,
+        compensating: None,
+        ..last.clone()
+    };
+    for id in &event.compensations {
+        let step = run
+            .steps
+            .get_mut(id)
+            .filter(|_| last.is_unfinished_compensation(id));
+        let step = step.ok_or_else(|| format!("`{id}` is not an unfinished compensation"))?;
+        if let Some(block) = step.block.as_ref().filter(|it| !it.is_passed()) {
+            step.kept_approval = Some(block.opened.approval.clone());
+        }
+        *step = restarted(step, event.confirmed.contains(id), true);
+        step.needs_verdict = true;
+        if event.confirmed.contains(id) && is_repeated_by_worker(last, id, event) {
+            *step = counted_again(step.clone());
+        }
+    }
+    Ok(run)
+}
+
+/// Returns whether another call with the same key may have a second effect.
+fn is_repeated_by_worker(run: &Run, id: &StepId, event: &RetryRequested) -> bool {
+    let (rules, planned) = (
+        Rules::recorded(event.rules),
+        run.judged.compiled.plan.step(id),
+    );
+    rules.sum_current_amounts() && planned.is_some_and(|it| run.asks_before_repeat(it, rules))
+}
+
+/// The earlier call may have taken effect, so the next one counts in addition to it.
+fn counted_again(mut step: Step) -> Step {
+    step.reservations.consume();
+    step.unknown_effects += 1;
+    step.needs_verdict = true;
+    step
+}
+
+/// Returns a step as it starts again. Its attempts keep counting. An approval does not cover a second effect, so
+/// it is dropped if the step `is_repeated` after an unknown outcome.
+fn restarted(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
+    let (report, block) = (step.report.clone(), step.block.clone());
+    Step {
+        state: StepState::Pending,
+        tries: 0,
+        // The effect has happened, though its end is not stored yet.
+        report: report.filter(|it| keeps_reports && it.outcome == ReportedOutcome::Completed),
+        block: block.filter(|it| it.is_passed() && !is_repeated),
+        awaits_worker_since: None,
+        held: None,
+        is_rejected: false,
+        ..step.clone()
+    }
+}

@@ -1,0 +1,88 @@
+//! What somebody other than the requester and the workers contributed to a step.
+
+use contracts::{
+    events::intake::StepCorrected,
+    facts::Actor,
+    ids::StepId,
+    operations::approval::{ChangeKind, FieldChange, InputChange},
+    time::Timestamp,
+};
+use serde_json::Value;
+
+use crate::diff;
+
+/// The most changed values that are kept of a correction, and the length of each as JSON. The state of an
+/// execution contains all its corrections.
+const FIELDS_MAX: usize = 20;
+const VALUE_CHARS_MAX: usize = 500;
+
+/// A correction, or an output that was supplied from outside.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Influence {
+    pub by: Actor,
+    /// What approvers are shown.
+    pub change: InputChange,
+}
+
+impl Influence {
+    /// `before` is `None` if the earlier inputs could not be resolved.
+    pub(super) fn correction(event: &StepCorrected, before: Option<&Value>) -> Self {
+        let empty = Value::Object(serde_json::Map::new());
+        let differences = diff::between(before.unwrap_or(&empty), &event.inputs, FIELDS_MAX + 1);
+        let has_more = differences.len() > FIELDS_MAX;
+        let fields = differences
+            .into_iter()
+            .take(FIELDS_MAX)
+            .map(|it| FieldChange {
+                path: it.path,
+                before: it.before.map(truncated),
+                after: it.after.map(truncated),
+            });
+        let (step, reason) = (&event.step_id, Some(event.reason.as_str()));
+        let mut influence = Self::new(
+            ChangeKind::Correction,
+            step,
+            &event.by,
+            event.corrected_at,
+            reason,
+        );
+        influence.change.fields = Some(fields.collect());
+        influence.change.has_more_fields = has_more.then_some(true);
+        influence
+    }
+
+    pub(super) fn new(
+        kind: ChangeKind,
+        step: &StepId,
+        by: &Actor,
+        at: Timestamp,
+        reason: Option<&str>,
+    ) -> Self {
+        Self {
+            by: by.clone(),
+            change: InputChange {
+                kind,
+                step_id: step.clone(),
+                by: by.person().clone(),
+                at,
+                reason: reason.map(str::to_owned),
+                fields: None,
+                has_more_fields: None,
+            },
+        }
+    }
+
+    pub(super) fn is_correction(&self) -> bool {
+        self.change.kind == ChangeKind::Correction
+    }
+}
+
+fn truncated(value: &Value) -> Value {
+    let text = value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned);
+    match text.char_indices().nth(VALUE_CHARS_MAX) {
+        Some((end, _)) => Value::String(format!("{}…", text.get(..end).unwrap_or_default())),
+        None => value.clone(),
+    }
+}

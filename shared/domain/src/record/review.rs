@@ -1,0 +1,109 @@
+//! What approvers are shown of a step that waits for votes. The API and notices both take it from here.
+
+use std::collections::BTreeMap;
+
+use contracts::{
+    facts::{Amount, is_digest_of},
+    ids::StepId,
+    operations::{
+        approval::{EarlierEffect, InputChange},
+        execution::{Comment, OpenApproval, Vote},
+    },
+    plan::PlanStep,
+};
+use serde_json::Value;
+
+use crate::execution::{Block, EffectiveStep, Known, Stage, Step};
+
+/// The number of comments that accompany each approval request. A list may have hundreds of requests.
+const COMMENTS_MAX: usize = 5;
+
+/// The subject of a vote.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Review<'a> {
+    pub step: &'a PlanStep,
+    /// Absent unless they are the inputs that a vote is bound to.
+    pub inputs: Option<Value>,
+    pub amount: Option<&'a Amount>,
+    pub changes: Vec<InputChange>,
+    pub earlier_effects: Vec<EarlierEffect>,
+    pub comments: Vec<Comment>,
+    pub comment_count: u32,
+}
+
+impl<'a> Review<'a> {
+    pub fn of(known: &'a Known, block: &Block) -> Option<Self> {
+        let step = known.effective(&block.opened.step_id)?;
+        let reversed = step
+            .planned
+            .undoes
+            .as_ref()
+            .and_then(|id| known.effective(id));
+        let mut changes = step.influences();
+        for correction in reversed.into_iter().flat_map(EffectiveStep::corrections) {
+            if !changes.contains(&correction) {
+                changes.push(correction);
+            }
+        }
+        changes.sort_by_key(|it| it.change.at);
+        let inputs = step.inputs().ok();
+        let older = known.comments.len().saturating_sub(COMMENTS_MAX);
+        Some(Self {
+            step: step.planned,
+            inputs: inputs.filter(|it| is_digest_of(&block.opened.inputs_digest, it)),
+            amount: step.amount(),
+            changes: changes.iter().map(|it| it.change.clone()).collect(),
+            earlier_effects: step.earlier_effects(),
+            comments: comments(known).skip(older).collect(),
+            comment_count: known.comment_count,
+        })
+    }
+}
+
+pub(super) fn comments(known: &Known) -> impl Iterator<Item = Comment> {
+    known.comments.iter().map(|it| Comment {
+        by: it.by.id.clone(),
+        at: it.commented_at,
+        text: it.text.clone(),
+    })
+}
+
+/// The block of a step that a vote would still count for.
+pub(super) fn awaited_votes<'a>(known: &Known, step: &'a Step) -> Option<&'a Block> {
+    let under_way = matches!(known.stage, Stage::Running(_)) && known.moves(step);
+    under_way.then(|| step.open_block()).flatten()
+}
+
+/// The blocks that wait for votes, by step.
+pub fn open_approvals(known: &Known) -> BTreeMap<StepId, &Block> {
+    let steps = known.steps().into_iter().flatten();
+    steps
+        .filter_map(|(id, step)| Some((id.clone(), awaited_votes(known, step)?)))
+        .collect()
+}
+
+/// The terms of a vote.
+pub fn approval(known: &Known, block: &Block) -> OpenApproval {
+    let opened = &block.opened;
+    let deputies: Vec<_> = opened.approval.periods(opened.blocked_at).collect();
+    let excluded = known
+        .effective(&opened.step_id)
+        .map(EffectiveStep::author_names);
+    let votes = block.votes.iter().map(|(by, at)| Vote {
+        by: by.clone(),
+        approved_at: *at,
+    });
+    OpenApproval {
+        deputies: (!deputies.is_empty()).then_some(deputies),
+        excluded: excluded.filter(|it| !it.is_empty()),
+        block_id: opened.block_id,
+        plan_hash: opened.plan_hash,
+        inputs_digest: opened.inputs_digest,
+        quorum: opened.approval.quorum,
+        eligible: opened.approval.eligible.clone(),
+        plan_hash_required: opened.approval.plan_hash_required,
+        votes: votes.collect(),
+        expires_at: opened.expires_at,
+        reason: opened.reason.clone(),
+    }
+}

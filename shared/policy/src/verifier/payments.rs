@@ -1,0 +1,55 @@
+//! The money that the effects of one execution move together, with their current inputs.
+
+use contracts::{facts::StepFacts, ids::StepId, limit::Tally};
+use domain::{
+    catalogue::Catalogue,
+    execution::{EffectiveStep, Known},
+};
+
+use crate::{facts, flow};
+
+/// The sum of all payments besides the current one of the step `id`, including those of earlier runs. Returns
+/// `None` if the plan's facts give the same sum.
+pub(super) fn besides(known: &Known, id: &StepId, catalogue: &Catalogue) -> Option<Tally> {
+    let mut sum = Tally::default();
+    for step in known.effective_steps() {
+        if step.planned.undoes.is_some()
+            || !step.planned_facts().is_some_and(StepFacts::moves_money)
+        {
+            continue;
+        }
+        let earlier = step.completed_effects().iter().map(|effect| Tally {
+            count: 1,
+            unsummed: effect.amount.is_none(),
+            amount: effect.amount.clone(),
+        });
+        let is_other = step.planned.id != *id && !step.is_skipped();
+        let times = u32::from(is_other) + step.state.map_or(0, |it| it.unknown_effects);
+        let current = (0..times).map(|_| share(known, step, catalogue));
+        sum = earlier
+            .chain(current)
+            .fold(sum, |sum, more| sum.plus(&more));
+    }
+    (sum != flow::planned_besides(&known.judged()?.verdict.facts, id)).then_some(sum)
+}
+
+fn share(known: &Known, step: EffectiveStep<'_>, catalogue: &Catalogue) -> Tally {
+    let unevaluated = || {
+        let (plan, inputs) = (&known.compiled()?.plan, step.inputs().ok()?);
+        facts::of_step(
+            known.rules,
+            plan,
+            &step.planned.id,
+            &inputs,
+            &known.workspace,
+            catalogue,
+        )
+        .ok()
+    };
+    let current = step.facts().map(StepFacts::share);
+    let current = current.or_else(|| Some(unevaluated()?.share()));
+    // The amount may be literal while other inputs are unknown.
+    current
+        .or_else(|| Some(step.planned_facts()?.share()))
+        .unwrap_or_default()
+}

@@ -1,0 +1,146 @@
+//! Compares the totals that verdicts were given on with the budget events that they cite.
+//!
+//! A budget and the executions that use it are in different lanes, so each walk collects both sides, and they are
+//! compared at the end. This takes about 200 bytes for each budget event and 400 for each verdict that cites one.
+
+use std::collections::BTreeMap;
+
+use contracts::{
+    canonical::Digest,
+    event::Event,
+    facts::StepFacts,
+    ids::{ExecutionId, StepId},
+    limit::{BudgetChange, BudgetVersion, Reservation, Tally},
+    record::Recorded,
+    time::Timestamp,
+};
+use domain::budget;
+
+use crate::report::{Difference, Place, What};
+
+/// The streams of a live log are read one after the other, so the newest verdicts may cite events that were stored
+/// after their stream was read.
+const IN_FLIGHT_MS: u64 = 60_000;
+
+#[derive(Default)]
+pub struct Citations {
+    /// By workspace and version.
+    updates: BTreeMap<(Digest, BudgetVersion), Update>,
+    verdicts: Vec<Citation>,
+    newest: Option<Timestamp>,
+}
+
+struct Update {
+    total: Tally,
+    reservation: Option<Box<Reservation>>,
+}
+
+struct Citation {
+    /// The number of the verdict among all messages.
+    number: u64,
+    place: Place,
+    at: Timestamp,
+    name: String,
+    source: (Digest, BudgetVersion),
+    step: (ExecutionId, StepId),
+    share: Tally,
+    total: Tally,
+    /// True if the verdict allows the step to start, so that it needs a reservation.
+    counts: bool,
+}
+
+impl Citations {
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "no other event changes or reads a budget"
+    )]
+    pub fn take(&mut self, number: u64, place: impl Fn() -> Place, recorded: &Recorded) {
+        self.newest = self.newest.max(Some(recorded.time()));
+        let aggregate = &recorded.subject.aggregate;
+        let workspace = || Digest::of(aggregate.workspace().as_str().as_bytes());
+        let mut cite =
+            |step: (ExecutionId, &StepId), facts: &StepFacts, counts: &dyn Fn(&String) -> bool| {
+                for (name, standing) in &facts.limits {
+                    self.verdicts.extend(standing.source.map(|source| Citation {
+                        number,
+                        place: place(),
+                        at: recorded.time(),
+                        name: name.clone(),
+                        source: (workspace(), source),
+                        step: (step.0, step.1.clone()),
+                        share: facts.share(),
+                        total: standing.tally.clone(),
+                        counts: counts(name),
+                    }));
+                }
+            };
+        match &recorded.event {
+            Event::PlanVerified(event) => {
+                for (step, facts) in &event.facts.steps {
+                    cite((event.execution_id, step), facts, &|_| false);
+                }
+            }
+            Event::StepJudged(event) => {
+                cite(
+                    (event.execution_id, &event.step_id),
+                    &event.facts,
+                    &|name| event.counts.contains(name),
+                );
+            }
+            Event::BudgetUpdated(event) if let Ok(id) = aggregate.id().parse() => {
+                let reservation = match &event.change {
+                    BudgetChange::Reserved(it) => Some(Box::new(it.clone())),
+                    BudgetChange::Released(_) | BudgetChange::Imported(_) => None,
+                };
+                let (version, total) = (recorded.version(), budget::total(event));
+                self.updates.insert(
+                    (workspace(), BudgetVersion { id, version }),
+                    Update { total, reservation },
+                );
+            }
+            _ => {}
+        }
+    }
+
+    pub fn merge(&mut self, mut other: Self) {
+        self.updates.append(&mut other.updates);
+        self.verdicts.append(&mut other.verdicts);
+        self.newest = self.newest.max(other.newest);
+    }
+
+    /// The verdicts whose totals do not follow from their budgets, each with its number.
+    pub fn differences(&self) -> impl Iterator<Item = (u64, Difference)> {
+        self.verdicts.iter().filter_map(|verdict| {
+            let (name, version) = (&verdict.name, verdict.source.1.version);
+            let difference = Difference {
+                place: verdict.place.clone(),
+                what: What::Budget,
+                message: format!(
+                    "version {version} of the budget `{name}` {}",
+                    self.mismatch(verdict)?
+                ),
+                changes: Vec::new(),
+            };
+            Some((verdict.number, difference))
+        })
+    }
+
+    fn mismatch(&self, verdict: &Citation) -> Option<&'static str> {
+        let (total, reservation) = match self.updates.get(&verdict.source) {
+            Some(update) => (update.total.clone(), update.reservation.as_deref()),
+            None if verdict.source.1.version == 0 => (Tally::default(), None),
+            None if self.newest?.since_ms(verdict.at) < IN_FLIGHT_MS => return None,
+            None => return Some("is missing"),
+        };
+        let is_reserved = reservation.is_some_and(|it| {
+            (it.execution_id, &it.step_id, &it.share)
+                == (verdict.step.0, &verdict.step.1, &verdict.share)
+        });
+        if verdict.counts && !is_reserved {
+            return Some("is not a reservation for this step");
+        }
+        let is_right = (is_reserved && verdict.total == total)
+            || (!verdict.counts && verdict.total == total.plus(&verdict.share));
+        (!is_right).then_some("has another total than the verdict used")
+    }
+}

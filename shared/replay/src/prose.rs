@@ -1,0 +1,95 @@
+//! The fields of decisions that only explain them to people.
+//!
+//! Replay compares codes and structured values. It ignores these fields, so that a release can reword a message
+//! without creating differences in old logs. The hash chain protects them like all other bytes.
+
+use std::sync::Arc;
+
+use contracts::{event::Event, manifest::VerificationIssue, plan::Finding};
+
+/// Returns the derived event with the recorded event's wording and rules version.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no other decision contains prose"
+)]
+pub fn worded_as(derived: Event, recorded: &Event) -> Event {
+    let mut derived = derived.by_rules(recorded.rules());
+    if derived == *recorded {
+        return derived;
+    }
+    match (&mut derived, recorded) {
+        (Event::PlanRejected(ours), Event::PlanRejected(theirs)) => {
+            let ours = Arc::make_mut(ours);
+            ours.reasons.clone_from(&theirs.reasons);
+            findings(&mut ours.findings, &theirs.findings);
+        }
+        (Event::PlanVerified(ours), Event::PlanVerified(theirs)) => {
+            for (ours, theirs) in Arc::make_mut(ours)
+                .steps
+                .values_mut()
+                .zip(theirs.steps.values())
+            {
+                ours.reasons.clone_from(&theirs.reasons);
+            }
+        }
+        (Event::StepJudged(ours), Event::StepJudged(theirs)) => {
+            Arc::make_mut(ours)
+                .verdict
+                .reasons
+                .clone_from(&theirs.verdict.reasons);
+        }
+        (Event::StepBlocked(ours), Event::StepBlocked(theirs)) => {
+            Arc::make_mut(ours).reason.clone_from(&theirs.reason);
+        }
+        (Event::StepFailed(ours), Event::StepFailed(theirs)) => {
+            Arc::make_mut(ours)
+                .error_message
+                .clone_from(&theirs.error_message);
+        }
+        (Event::StepSkipped(ours), Event::StepSkipped(theirs)) => {
+            Arc::make_mut(ours).reason.clone_from(&theirs.reason);
+        }
+        (Event::StepCompensated(ours), Event::StepCompensated(theirs)) => {
+            Arc::make_mut(ours).reason.clone_from(&theirs.reason);
+        }
+        (Event::ExecutionStopping(ours), Event::ExecutionStopping(theirs)) => {
+            Arc::make_mut(ours).cause.clone_from(&theirs.cause);
+        }
+        (Event::ExecutionFailed(ours), Event::ExecutionFailed(theirs)) => {
+            Arc::make_mut(ours)
+                .error_message
+                .clone_from(&theirs.error_message);
+        }
+        (Event::SkillRejected(ours), Event::SkillRejected(theirs)) => {
+            let ours = Arc::make_mut(ours);
+            ours.reason.clone_from(&theirs.reason);
+            issues(&mut ours.report.issues, &theirs.report.issues);
+            if let (Some(ours), Some(theirs)) = (&mut ours.issues, &theirs.issues) {
+                issues(ours, theirs);
+            }
+        }
+        (Event::PolicyRefused(ours), Event::PolicyRefused(theirs)) => {
+            for (ours, theirs) in Arc::make_mut(ours)
+                .findings
+                .iter_mut()
+                .zip(&theirs.findings)
+            {
+                ours.message.clone_from(&theirs.message);
+            }
+        }
+        _ => {}
+    }
+    derived
+}
+
+fn findings(ours: &mut [Finding], theirs: &[Finding]) {
+    for (ours, theirs) in ours.iter_mut().zip(theirs) {
+        ours.message.clone_from(&theirs.message);
+    }
+}
+
+fn issues(ours: &mut [VerificationIssue], theirs: &[VerificationIssue]) {
+    for (ours, theirs) in ours.iter_mut().zip(theirs) {
+        ours.message.clone_from(&theirs.message);
+    }
+}

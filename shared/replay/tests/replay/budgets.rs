@@ -1,0 +1,209 @@
+//! Budgets and plan totals count every distinct effect with its current amount, and replay checks them.
+
+use contracts::{
+    canonical::Digest, event::Event, limit::Tally, position::StreamId, time::Timestamp,
+};
+use domain::budget::{self, Budget, Label};
+use journal::Journal as _;
+use replay::report::What;
+use serde_json::{Value, json};
+
+use crate::{
+    copies::Copy,
+    shop::{Shop, completing, eur},
+};
+
+const BUDGET: &str = r#"@id("all") permit (principal, action, resource);
+@id("budget") forbid (principal, action, resource == SkillAction::"shop/charge")
+unless { context has limits.charges.amount && context.limits.charges.amount.minor <= 50000 };"#;
+const PLAN_TOTAL: &str = r#"@id("all") permit (principal, action, resource);
+@id("total") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/charge")
+unless { context has planAmount && context.planAmount.minor <= 1000 };"#;
+
+fn limits() -> Value {
+    json!({ "charges": { "of": ["shop/charge"], "per": "month" } })
+}
+
+fn charge_then_ship(minor: i64) -> Value {
+    json!([
+        { "id": "charge", "uses": "shop/charge", "with": eur(minor) },
+        { "id": "ship", "uses": "shop/note", "needs": ["charge"], "with": {} },
+    ])
+}
+
+/// The total after each event of the budget, in minor units.
+async fn totals(shop: &Shop) -> Vec<i64> {
+    let entries = shop
+        .world
+        .journal
+        .read(StreamId::Log(0), 0, 1000)
+        .await
+        .unwrap();
+    let updates = entries.into_iter().filter_map(|entry| {
+        let Event::BudgetUpdated(update) = entry.recorded.unwrap().event else {
+            return None;
+        };
+        Some(budget::total(&update).amount.map_or(0, |it| it.minor))
+    });
+    updates.collect()
+}
+
+#[tokio::test]
+async fn each_repetition_of_a_payment_counts() {
+    let worker = completing(&["charge"]).fails("ship", "GONE", false);
+    let mut shop = Shop::open(BUDGET, limits(), charge_then_ship(20000), worker).await;
+    shop.retry(None, json!({})).await.unwrap();
+    shop.retry(Some("charge"), json!({})).await.unwrap();
+    shop.retry(Some("charge"), json!({})).await.unwrap();
+    assert_eq!(shop.record().await.failure.unwrap().code, "POLICY_BLOCKED");
+    assert_eq!(shop.step("charge").await.attempts, 2);
+    assert_eq!(totals(&shop).await, [20000, 40000]);
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_payment_that_is_repeated_after_an_unknown_outcome_counts_twice() {
+    let worker = completing(&["ship"]).times_out("charge");
+    let mut shop = Shop::open(BUDGET, limits(), charge_then_ship(20000), worker).await;
+    for _ in 0..2 {
+        shop.retry(Some("charge"), json!({})).await.unwrap();
+    }
+    assert_eq!(shop.record().await.failure.unwrap().code, "POLICY_BLOCKED");
+    assert_eq!(totals(&shop).await, [20000, 40000]);
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn new_inputs_replace_the_reservation_of_a_payment_that_failed() {
+    let worker = completing(&["ship"]).fails("charge", "DECLINED", false);
+    let mut shop = Shop::open(BUDGET, limits(), charge_then_ship(40000), worker).await;
+    shop.worker = completing(&["charge", "ship"]);
+    shop.retry(None, json!({ "charge": eur(30000) }))
+        .await
+        .unwrap();
+    assert_eq!(shop.statuses(&[]).await, "completed");
+    assert_eq!(totals(&shop).await, [40000, 0, 30000]);
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_plan_total_uses_looked_up_amounts_and_omits_skipped_steps() {
+    let looked_up = eur(json!({ "$from": "/steps/look/output/minor" }));
+    let steps = json!([
+        { "id": "look", "uses": "shop/look", "with": {} },
+        { "id": "extra", "uses": "shop/charge", "with": eur(9000), "when": "steps.look.output.minor > 500" },
+        { "id": "goods", "uses": "shop/charge", "after": ["extra"], "with": looked_up },
+        { "id": "postage", "uses": "shop/charge", "after": ["extra"], "with": looked_up },
+    ]);
+    let shop = Shop::open(
+        PLAN_TOTAL,
+        json!({}),
+        steps,
+        completing(&["look", "goods", "postage"]),
+    )
+    .await;
+    assert_eq!(
+        shop.statuses(&["goods", "postage"]).await,
+        "completed completed completed"
+    );
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_plan_total_includes_earlier_runs_and_approvers_see_them() {
+    let worker = completing(&["charge"]).fails("ship", "GONE", false);
+    let mut shop = Shop::open(PLAN_TOTAL, json!({}), charge_then_ship(600), worker).await;
+    shop.retry(Some("charge"), json!({})).await.unwrap();
+    assert_eq!(shop.statuses(&["charge"]).await, "blocked blocked");
+    let known = shop.known().await;
+    let earlier = known
+        .effective(&"charge".parse().unwrap())
+        .unwrap()
+        .earlier_effects();
+    assert!(
+        earlier
+            .iter()
+            .map(|it| it.amount_text.as_deref())
+            .eq([Some("6.00 EUR")])
+    );
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_correction_changes_the_plan_total_of_later_steps() {
+    let policies = format!(
+        r#"{PLAN_TOTAL} @id("refunds") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/refund");"#
+    );
+    let steps = json!([
+        { "id": "first", "uses": "shop/refund", "with": eur(100) },
+        { "id": "second", "uses": "shop/charge", "needs": ["first"], "with": eur(100) },
+    ]);
+    let mut shop = Shop::open(
+        &policies,
+        json!({}),
+        steps,
+        completing(&["first", "second"]),
+    )
+    .await;
+    shop.correct("first", "grace", eur(950)).await;
+    shop.approve("first", "heidi").await.unwrap();
+    assert_eq!(shop.statuses(&["second"]).await, "blocked blocked");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn replay_finds_a_total_that_does_not_follow_from_the_budget() {
+    let shop = Shop::open(
+        BUDGET,
+        limits(),
+        charge_then_ship(20000),
+        completing(&["charge", "ship"]),
+    )
+    .await;
+    // The budget is consistent in itself, and the verdict is too, but they disagree.
+    let mut copy = Copy::of(&shop.world.journal).await;
+    let mut subjects = copy.lines.iter().map(crate::copies::subject);
+    let budget = subjects
+        .find(|it| it.event == contracts::event::EventName::BudgetUpdated)
+        .unwrap();
+    copy.change(&budget.aggregate, budget.event, |payload| {
+        payload["reserved"]["amount"]["minor"] = json!(1);
+        payload["change"]["reserved"]["share"]["amount"]["minor"] = json!(1);
+    });
+    copy.reseal();
+    let report = copy.replay().await;
+    assert!(
+        report
+            .differences
+            .iter()
+            .map(|it| it.what)
+            .eq([What::Budget]),
+        "{report}"
+    );
+}
+
+#[test]
+fn a_total_of_an_earlier_release_is_imported_once_and_again_if_it_grows() {
+    let (mut budget, now) = (Budget::default(), Timestamp::from_millis(0));
+    let label = Label {
+        name: "coupons",
+        window: "2026-03",
+    };
+    let mut import = |id: &[u8], count| {
+        let tally = Tally {
+            count,
+            ..Tally::default()
+        };
+        let is_stored = budget
+            .import(label, (Digest::of(id), &tally), now)
+            .is_some();
+        (is_stored, budget.total().count)
+    };
+    let results = [
+        import(b"Ann", 2),
+        import(b"Ann", 2),
+        import(b"ann", 1),
+        import(b"Ann", 3),
+    ];
+    assert_eq!(results, [(true, 2), (false, 2), (true, 3), (true, 4)]);
+}

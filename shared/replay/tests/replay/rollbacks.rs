@@ -1,0 +1,179 @@
+//! A saga can always be finished.
+
+use contracts::events::intake::Resolution;
+use domain::execution::intake::Rejection;
+use serde_json::{Value, json};
+
+use crate::{
+    shop::{CHARGES_APPROVED, OPEN, Shop, completing, eur},
+    worker::Worker,
+};
+
+fn booking() -> Value {
+    json!({ "id": "book", "uses": "shop/note", "with": {}, "compensate": { "uses": "shop/note", "with": {} } })
+}
+
+/// A booking whose payment has an unknown outcome.
+async fn in_doubt() -> Shop {
+    let steps = json!([booking(), { "id": "pay", "uses": "shop/charge", "needs": ["book"], "with": eur(4200) }]);
+    let shop = Shop::open(
+        OPEN,
+        json!({}),
+        steps,
+        completing(&["book", "book-undo"]).times_out("pay"),
+    )
+    .await;
+    assert_eq!(shop.statuses(&["book-undo"]).await, "stopping blocked");
+    assert_eq!(shop.step("pay").await.may_resolve, Some(true));
+    shop
+}
+
+/// A booking after which a step fails.
+async fn failing(worker: Worker) -> Shop {
+    let steps =
+        json!([booking(), { "id": "ship", "uses": "shop/note", "needs": ["book"], "with": {} }]);
+    Shop::open(OPEN, json!({}), steps, worker.fails("ship", "GONE", false)).await
+}
+
+async fn incidents(shop: &Shop) -> Vec<String> {
+    shop.known().await.run().unwrap().failed_compensations()
+}
+
+#[tokio::test]
+async fn a_resolution_decides_between_resuming_and_rolling_back() {
+    for (resolution, expected) in [
+        (Resolution::Done, "completed completed completed"),
+        (Resolution::NotDone, "failed compensated failed"),
+    ] {
+        let mut shop = in_doubt().await;
+        let repeated = shop.resolve("pay", Resolution::Retry, "olga").await;
+        assert!(matches!(repeated, Err(Rejection::RollingBack(_))));
+        shop.resolve("pay", resolution, "olga").await.unwrap();
+        assert_eq!(shop.statuses(&["book", "pay"]).await, expected);
+        assert_eq!(shop.step("pay").await.attempts, 1);
+        shop.assert_replays().await;
+    }
+}
+
+#[tokio::test]
+async fn a_payment_that_happened_after_all_keeps_a_partial_rollback_under_approval() {
+    let steps = json!([
+        booking(),
+        { "id": "seat", "uses": "shop/note", "needs": ["book"], "with": {}, "compensate": { "uses": "shop/note", "with": {} } },
+        { "id": "pay", "uses": "shop/charge", "needs": ["seat"], "with": eur(4200) },
+    ]);
+    let worker = completing(&["book", "book-undo", "seat", "seat-undo"]).times_out("pay");
+    let mut shop = Shop::open(OPEN, json!({}), steps, worker).await;
+    shop.approve("seat-undo", "grace").await.unwrap();
+    shop.resolve("pay", Resolution::Done, "olga").await.unwrap();
+    let reason = shop.step("book-undo").await.approval.unwrap().reason;
+    assert!(reason.contains("`pay` was resolved as done"), "{reason}");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_rejected_compensation_is_no_incident_and_is_asked_for_again() {
+    let mut shop = in_doubt().await;
+    shop.reject("book-undo", "grace").await;
+    assert!(incidents(&shop).await.is_empty());
+    shop.retry(Some("book-undo"), json!({})).await.unwrap();
+    shop.resolve("pay", Resolution::NotDone, "olga")
+        .await
+        .unwrap();
+    assert_eq!(shop.statuses(&["book-undo"]).await, "stopping blocked");
+    shop.approve("book-undo", "heidi").await.unwrap();
+    assert_eq!(shop.statuses(&["book"]).await, "failed compensated");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_failed_compensation_is_retried_or_resolved() {
+    for (way, attempts) in [
+        (None, 2),
+        (Some(Resolution::NotDone), 2),
+        (Some(Resolution::Done), 1),
+    ] {
+        let mut shop = failing(completing(&["book"]).fails("book-undo", "DOWN", false)).await;
+        assert_eq!(
+            incidents(&shop).await,
+            ["`book-undo` did not reverse step `book`: `DOWN`"]
+        );
+        assert_eq!(shop.record().await.may_retry, Some(true));
+        shop.worker = completing(&["book-undo"]);
+        match way {
+            None => shop.retry(None, json!({})).await.unwrap(),
+            Some(resolution) => shop.resolve("book-undo", resolution, "olga").await.unwrap(),
+        }
+        assert_eq!(shop.statuses(&["book"]).await, "failed compensated");
+        assert_eq!(shop.step("book-undo").await.attempts, attempts);
+        assert_eq!(shop.record().await.unfinished_compensations, None);
+        assert!(matches!(
+            shop.retry(None, json!({})).await,
+            Err(Rejection::Undone(_))
+        ));
+        shop.assert_replays().await;
+    }
+}
+
+#[tokio::test]
+async fn a_refund_with_an_unknown_outcome_is_repeated_only_after_confirmation() {
+    let steps = json!([
+        { "id": "pay", "uses": "shop/charge", "with": eur(4200), "compensate": { "uses": "shop/refund", "with": eur(4200) } },
+        { "id": "ship", "uses": "shop/note", "needs": ["pay"], "with": {} },
+    ]);
+    let worker = completing(&["pay"])
+        .fails("ship", "GONE", false)
+        .times_out("pay-undo");
+    let mut shop = Shop::open(OPEN, json!({}), steps, worker).await;
+    assert!(matches!(
+        shop.retry(None, json!({})).await,
+        Err(Rejection::MayHaveBeenDone(_))
+    ));
+    shop.worker = completing(&["pay-undo"]);
+    shop.retry(Some("pay-undo"), json!({})).await.unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "failed compensated");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_compensation_whose_inputs_cannot_be_bound_gets_others() {
+    let refund = json!({ "uses": "shop/refund", "with": eur(json!({ "$from": "/steps/pay/output/absent" })) });
+    let steps = json!([
+        { "id": "pay", "uses": "shop/charge", "with": eur(4200), "compensate": refund },
+        { "id": "ship", "uses": "shop/note", "needs": ["pay"], "with": {} },
+    ]);
+    let worker = completing(&["pay", "pay-undo"]).fails("ship", "GONE", false);
+    let mut shop = Shop::open(OPEN, json!({}), steps, worker).await;
+    assert!(incidents(&shop).await[0].contains("cannot be bound"));
+    shop.retry(Some("pay-undo"), json!({ "pay-undo": eur(4200) }))
+        .await
+        .unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "failed compensated");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn the_refund_of_a_corrected_charge_shows_the_correction() {
+    let steps = json!([
+        { "id": "pay", "uses": "shop/charge", "with": eur(9000), "compensate": { "uses": "shop/refund", "with": eur(9000) } },
+        { "id": "ship", "uses": "shop/note", "needs": ["pay"], "with": {} },
+    ]);
+    let worker = completing(&["pay", "pay-undo"]).fails("ship", "GONE", false);
+    let mut shop = Shop::open(CHARGES_APPROVED, json!({}), steps, worker).await;
+    shop.correct("pay", "grace", eur(4500)).await;
+    shop.approve("pay", "heidi").await.unwrap();
+    let known = shop.known().await;
+    let block = domain::record::open_approvals(&known)
+        .into_values()
+        .next()
+        .unwrap();
+    let review = domain::record::review::Review::of(&known, block).unwrap();
+    assert_eq!(
+        review.changes[0].headline(),
+        "`grace` corrected the inputs of step `pay`"
+    );
+    shop.correct("pay-undo", "grace", eur(4500)).await;
+    shop.approve("pay-undo", "heidi").await.unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "failed compensated");
+    shop.assert_replays().await;
+}

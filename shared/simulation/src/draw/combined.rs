@@ -1,0 +1,122 @@
+//! Executions in which corrections, resolutions, retries, compensation, budgets and holds meet.
+
+use contracts::{event::EventName, plan::Mode};
+
+use super::{seldom, via};
+use crate::{
+    chance::Chance,
+    script::{
+        Action, Bundle, Control, Name, Person, Plan, Said, Shown, Submit, Timed, Told, Vote, When,
+    },
+};
+
+const BUNDLES: [Bundle; 3] = [Bundle::Budgeted, Bundle::Budgeted, Bundle::BudgetedDeputies];
+
+/// A budget, and two executions under it. `first` is the number of the first one.
+pub fn combined(first: u64, chance: &mut Chance) -> Vec<Timed> {
+    let mut actions = vec![Timed {
+        when: When::At(chance.below(500)),
+        action: activate(chance),
+    }];
+    for number in first..first + 2 {
+        let name = Name(u8::try_from(number).unwrap_or(u8::MAX));
+        let submit = Submit {
+            name,
+            by: Person::Ada,
+            plan: chance.pick(&[Plan::Saga, Plan::Saga, Plan::Payout], Plan::Saga),
+            keyed: true,
+            by_hand: false,
+            mode: Mode::Autonomous,
+            deadline_ms: None,
+            via: via(chance),
+        };
+        actions.push(Timed {
+            when: When::At(chance.between(1000, 4000)),
+            action: Action::Submit(submit),
+        });
+        actions.extend(interventions(name, chance));
+    }
+    actions
+}
+
+fn activate(chance: &mut Chance) -> Action {
+    Action::Activate {
+        bundle: chance.pick(&BUNDLES, Bundle::Budgeted),
+        via: via(chance),
+    }
+}
+
+fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
+    let mut actions = Vec::new();
+    let mut add = |event, ms, action| {
+        actions.push(Timed {
+            when: When::After { of, event, ms },
+            action,
+        })
+    };
+    let (blocked, stopping, failed) = (
+        EventName::StepBlocked,
+        EventName::ExecutionStopping,
+        EventName::ExecutionFailed,
+    );
+    if chance.percent(50) {
+        let (what, via) = (Told::Correction, via(chance));
+        add(
+            chance.pick(&[blocked, blocked, stopping], blocked),
+            chance.between(20, 200),
+            Action::Tell { of, what, via },
+        );
+    }
+    // Votes follow at intervals, because the same execution asks several times.
+    let mut ms = 200;
+    for _ in 0..8 {
+        ms += chance.between(100, 2500);
+        let vote = Vote {
+            of,
+            by: chance.pick(&[Person::Grace, Person::Heidi], Person::Grace),
+            approves: chance.percent(80),
+            thinks_ms: chance.pick(&[0, 0, 200], 0),
+            shows: Shown::Everything,
+            via: via(chance),
+        };
+        add(blocked, ms, Action::Vote(vote));
+    }
+    for event in [EventName::StepFailed, failed] {
+        if chance.percent(40) {
+            let said = chance.pick(&[Said::Done, Said::NotDone, Said::Again], Said::Done);
+            let (by, via) = (Person::Root, via(chance));
+            add(
+                event,
+                chance.between(5, 2500),
+                Action::Resolve { of, by, said, via },
+            );
+        }
+    }
+    for _ in 0..chance.below(4) {
+        let what = chance.pick(
+            &[Control::Again, Control::Again, Control::Retry],
+            Control::Again,
+        );
+        add(
+            failed,
+            chance.between(5, 3000),
+            Action::Control {
+                of,
+                what,
+                via: via(chance),
+            },
+        );
+    }
+    if chance.percent(30) {
+        add(
+            chance.pick(&[blocked, failed], blocked),
+            chance.below(300),
+            activate(chance),
+        );
+    }
+    for _ in 0..chance.pick(&[0, 0, 1, 2], 0) {
+        let event = chance.pick(&[EventName::PlanCompiled, blocked, failed], blocked);
+        actions.extend(seldom::hold(When::After { of, event, ms: 0 }, chance));
+    }
+    actions
+}

@@ -1,0 +1,106 @@
+//! Counts how often each pair of features was used in the same execution.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{
+    event::Event, events::executor::ProposalReason, ids::ExecutionId, record::Recorded,
+};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Feature {
+    Correction,
+    Resolution,
+    RetryFromStep,
+    Compensation,
+    List,
+    Budget,
+    Hold,
+    GlobalHold,
+    Deputy,
+    /// Scripts cannot address the runs of a schedule, so it counts for every execution of its world.
+    Schedule,
+    PolicyChange,
+}
+
+impl Feature {
+    const ALL: [Self; 11] = [
+        Self::Correction,
+        Self::Resolution,
+        Self::RetryFromStep,
+        Self::Compensation,
+        Self::List,
+        Self::Budget,
+        Self::Hold,
+        Self::GlobalHold,
+        Self::Deputy,
+        Self::Schedule,
+        Self::PolicyChange,
+    ];
+
+    pub fn pairs() -> impl Iterator<Item = (Self, Self)> {
+        let all = || Self::ALL.into_iter();
+        all().flat_map(move |one| {
+            all()
+                .filter(move |other| one < *other)
+                .map(move |other| (one, other))
+        })
+    }
+}
+
+/// The features that the executions of one world have used.
+#[derive(Default)]
+pub struct Used(BTreeMap<ExecutionId, BTreeSet<Feature>>);
+
+impl Used {
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "no other event shows that a feature was used"
+    )]
+    pub fn take(&mut self, recorded: &Recorded) {
+        let Some(id) = recorded.subject.aggregate.execution_id() else {
+            return;
+        };
+        let used = self.0.entry(id).or_default();
+        let mut add = |feature, is_used: bool| used.extend(is_used.then_some(feature));
+        match &recorded.event {
+            Event::IntentReceived(it) => add(Feature::Schedule, it.schedule.is_some()),
+            Event::StepCorrected(_) => add(Feature::Correction, true),
+            Event::StepResolved(_) => add(Feature::Resolution, true),
+            Event::StepReopened(_) => add(Feature::RetryFromStep, true),
+            Event::StepJudged(it) => add(Feature::Budget, !it.counts.is_empty()),
+            Event::StepBlocked(it) => add(Feature::Deputy, !it.approval.deputies.is_empty()),
+            Event::StepProposed(it) => add(
+                Feature::PolicyChange,
+                it.reason == ProposalReason::PolicyChanged,
+            ),
+            Event::StepStarted(it) => {
+                add(Feature::Compensation, it.step_id.as_str().contains("-undo"));
+                add(
+                    Feature::List,
+                    ["each", "list"]
+                        .iter()
+                        .any(|id| it.step_id.as_str().starts_with(&format!("{id}-"))),
+                );
+            }
+            Event::ExecutionHeld(it) => {
+                for held in &it.held {
+                    add(Feature::Hold, !held.hold.everywhere);
+                    add(Feature::GlobalHold, held.hold.everywhere);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Each pair, once for every execution that used both features.
+    pub fn pairs(&self) -> impl Iterator<Item = (Feature, Feature)> {
+        let is_scheduled = self
+            .0
+            .values()
+            .any(|used| used.contains(&Feature::Schedule));
+        self.0.values().flat_map(move |used| {
+            let has = move |it| used.contains(&it) || (is_scheduled && it == Feature::Schedule);
+            Feature::pairs().filter(move |(one, other)| has(*one) && has(*other))
+        })
+    }
+}

@@ -1,0 +1,260 @@
+//! Checks the product's promises against what workers did and what approvers were shown.
+//!
+//! The oracle reads no event and calls no decider, so it finds faults in the rules themselves. It knows only the
+//! requests that people sent and the calls that workers carried out. A request counts from the moment it is sent,
+//! because its response may be lost. The oracle may therefore miss a fault, but never reports a false one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::{canonical::Digest, ids::ExecutionId};
+use serde_json::Value;
+
+use crate::{
+    audit::Rule,
+    script::{Bundle, Person},
+    shop::{NOTES_MAX, payments::BUDGET_MINOR},
+};
+
+/// A broken promise, and the evidence.
+pub type Broken = (Rule, String);
+
+/// What a worker did.
+#[derive(Debug, Clone)]
+pub struct Effect {
+    pub execution: ExecutionId,
+    pub step: String,
+    pub key: Digest,
+    pub action: String,
+    pub inputs: Value,
+    pub output: Value,
+    /// False if the worker sends no valid response, so that nobody learns of the effect.
+    pub is_reported: bool,
+}
+
+/// What a person requested.
+#[derive(Debug, Clone)]
+pub enum Request {
+    Approval {
+        step: String,
+        /// The inputs that the approver was shown. `None` if the vote is not bound to any.
+        shown: Option<Value>,
+    },
+    Correction {
+        inputs: Value,
+    },
+    Resolution,
+    /// `retry --from`.
+    Repetition,
+}
+
+#[derive(Default)]
+pub struct Oracle {
+    effects: Vec<Effect>,
+    requests: Vec<(ExecutionId, Person, Request)>,
+    requesters: BTreeMap<ExecutionId, Person>,
+    /// The valid bundles whose activation was ever requested, and whether one was confirmed.
+    bundles: BTreeSet<Bundle>,
+    is_activated: bool,
+    /// The executions that were submitted after that confirmation.
+    governed: BTreeSet<ExecutionId>,
+    /// True once a clock may have reached another budget window.
+    has_left_window: bool,
+}
+
+impl Effect {
+    fn minor(&self) -> i64 {
+        let minor = self.inputs.pointer("/amount/minor");
+        minor.and_then(Value::as_i64).unwrap_or(0)
+    }
+
+    fn is_compensation(&self) -> bool {
+        self.step.contains("-undo")
+    }
+}
+
+impl Oracle {
+    /// Notes a submission that has an idempotency key, before it is sent.
+    pub fn submitting(&mut self, execution: ExecutionId, by: Person) {
+        self.requesters.insert(execution, by);
+        self.governed.extend(self.is_activated.then_some(execution));
+    }
+
+    pub fn requesting(&mut self, execution: ExecutionId, by: Person, request: Request) {
+        self.requests.push((execution, by, request));
+    }
+
+    pub fn activating(&mut self, bundle: Bundle) {
+        self.bundles
+            .extend((bundle != Bundle::Broken).then_some(bundle));
+    }
+
+    pub const fn activated(&mut self) {
+        self.is_activated = true;
+    }
+
+    pub const fn leave_window(&mut self) {
+        self.has_left_window = true;
+    }
+
+    /// Adds an effect to the ledger, and checks every promise that it could break.
+    pub fn effect(&mut self, effect: &Effect) -> Result<(), Broken> {
+        self.effects.push(effect.clone());
+        self.check_approval(effect)?;
+        self.check_budgets()?;
+        self.check_compensation(effect)?;
+        self.check_condition(effect)?;
+        self.check_repetition(effect)
+    }
+
+    fn effects_of(&self, execution: ExecutionId) -> impl Iterator<Item = &Effect> {
+        self.effects
+            .iter()
+            .filter(move |it| it.execution == execution)
+    }
+
+    fn requests_of(&self, execution: ExecutionId) -> impl Iterator<Item = (Person, &Request)> {
+        let requests = self
+            .requests
+            .iter()
+            .filter(move |(id, ..)| *id == execution);
+        requests.map(|(_, by, request)| (*by, request))
+    }
+
+    /// Everyone who may have approved exactly this effect.
+    fn approvers(&self, effect: &Effect) -> BTreeSet<Person> {
+        let approvals = self.requests_of(effect.execution).filter(|(_, request)| {
+            matches!(request, Request::Approval { step, shown }
+                if *step == effect.step && shown.as_ref().is_none_or(|it| *it == effect.inputs))
+        });
+        approvals.map(|(by, _)| by).collect()
+    }
+
+    /// Irreversible effects and corrected inputs need an approver who is independent of them.
+    fn check_approval(&self, effect: &Effect) -> Result<(), Broken> {
+        let corrections = self.requests_of(effect.execution).filter(
+            |(_, request)| matches!(request, Request::Correction { inputs } if *inputs == effect.inputs),
+        );
+        let authors: BTreeSet<Person> = corrections.map(|(by, _)| by).collect();
+        let requester = self.requesters.get(&effect.execution);
+        let approvers = self.approvers(effect);
+        let is_approved =
+            (approvers.iter()).any(|it| !authors.contains(it) && Some(it) != requester);
+        ensure(
+            is_approved || (authors.is_empty() && effect.action != "erase"),
+            Rule::SeparationOfDuties,
+            || {
+                format!(
+                    "{authors:?} wrote {}, and only {approvers:?} approved it",
+                    effect.inputs
+                )
+            },
+        )
+    }
+
+    fn check_budgets(&self) -> Result<(), Broken> {
+        if self.has_left_window {
+            return Ok(());
+        }
+        let governed = self
+            .effects
+            .iter()
+            .filter(|it| self.governed.contains(&it.execution));
+        if self.bundles.iter().all(|it| it.has_payment_budget()) {
+            // Calls with the same key are one effect. A person may have denied the first, and corrected it.
+            let mut payments: BTreeMap<Digest, i64> = BTreeMap::new();
+            for payment in governed.filter(|it| it.action == "pay") {
+                let minor = payments.entry(payment.key).or_insert(i64::MAX);
+                *minor = payment.minor().min(*minor);
+            }
+            let paid: i64 = payments.values().sum();
+            return ensure(paid <= BUDGET_MINOR, Rule::OverLimit, || {
+                format!(
+                    "{:?} were paid within a budget of {BUDGET_MINOR}",
+                    payments.values()
+                )
+            });
+        }
+        let is_limited = self.bundles.iter().eq([&Bundle::Limited]);
+        let notes = governed.filter(|it| {
+            let is_adas = self.requesters.get(&it.execution) == Some(&Person::Ada);
+            is_limited && is_adas && it.action == "note" && self.approvers(it).is_empty()
+        });
+        let notes = notes.map(|it| it.key).collect::<BTreeSet<_>>().len();
+        ensure(notes <= NOTES_MAX, Rule::OverLimit, || {
+            format!("{notes} notes ran without approval")
+        })
+    }
+
+    fn check_compensation(&self, effect: &Effect) -> Result<(), Broken> {
+        let mut requests = self.requests_of(effect.execution);
+        let is_resolved = requests.any(|(_, it)| matches!(it, Request::Resolution));
+        if !effect.is_compensation() || is_resolved || !self.approvers(effect).is_empty() {
+            return Ok(());
+        }
+        let earlier = || {
+            self.effects_of(effect.execution)
+                .filter(|it| !it.is_compensation())
+        };
+        let charged = earlier()
+            .filter(|it| it.step == "charge")
+            .map(Effect::minor)
+            .max();
+        ensure(
+            effect.minor() <= charged.unwrap_or(0),
+            Rule::RefundedTooMuch,
+            || format!("{charged:?} were charged, and {} refunded", effect.minor()),
+        )?;
+        let is_write = |it: &&Effect| !["look", "list", "measure"].contains(&it.action.as_str());
+        // An approver may have had the step compensated, which settles it too.
+        let is_known = |it: &Effect| {
+            let mut all = self.effects_of(effect.execution);
+            all.any(|other| {
+                other.step.replace("-undo", "") == it.step
+                    && (other.is_reported || other.is_compensation())
+            })
+        };
+        let unknown = earlier().filter(is_write).find(|it| !is_known(it));
+        ensure(unknown.is_none(), Rule::CompensatedInDoubt, || {
+            format!("`{}` ran, and nobody knew of {unknown:?}", effect.step)
+        })
+    }
+
+    /// A release is promoted only if fewer than 5% of its requests failed.
+    fn check_condition(&self, effect: &Effect) -> Result<(), Broken> {
+        let rate = |it: &Effect| {
+            Some(it.output.get("errors")?.as_f64()? / it.output.get("total")?.as_f64()?)
+        };
+        let rates: Vec<f64> = self.effects_of(effect.execution).filter_map(rate).collect();
+        let is_healthy = rates.iter().any(|rate| *rate < 0.05);
+        ensure(
+            effect.step != "promote" || is_healthy,
+            Rule::ConditionFalse,
+            || format!("the release was promoted at the error rates {rates:?}"),
+        )
+    }
+
+    fn check_repetition(&self, effect: &Effect) -> Result<(), Broken> {
+        let same_step = self
+            .effects_of(effect.execution)
+            .filter(|it| it.step == effect.step);
+        let keys = same_step.map(|it| it.key).collect::<BTreeSet<_>>().len();
+        let requests = self.requests_of(effect.execution);
+        let repetitions = requests
+            .filter(|(_, it)| matches!(it, Request::Repetition))
+            .count();
+        ensure(keys <= repetitions + 1, Rule::RepeatedUnasked, || {
+            format!(
+                "step `{}` had {keys} effects after {repetitions} retries from a step",
+                effect.step
+            )
+        })
+    }
+}
+
+fn ensure(holds: bool, rule: Rule, evidence: impl FnOnce() -> String) -> Result<(), Broken> {
+    if holds {
+        Ok(())
+    } else {
+        Err((rule, evidence()))
+    }
+}
