@@ -23,6 +23,7 @@ from types import FrameType
 from typing import Any
 
 import disk
+import effects
 import faults
 import fleet as fleets
 import history
@@ -274,6 +275,7 @@ class Run:
         evidence.replay = self.fleet.controlplane("replay", "--all", check=False)
         evidence.read_models = {f"projector-{host}": self.listed(turn) for turn, host in enumerate(fleets.HOSTS)}
         checks = verdict.judge(evidence) | standing.judge(export, executions, evidence.clocks_are_right)
+        checks |= effects.judge(evidence.dispatched, self.load.book)
         return {
             "holds": not any(checks.values()),
             "seed": self.options.seed,

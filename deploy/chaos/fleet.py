@@ -45,6 +45,7 @@ GRANTS = {
         for name in SUBMITTERS
     },
     "approver": ["execution.approve", "execution.read", "trace.read", "trace.payloads"],
+    "corrector": ["execution.approve", "execution.read", "trace.read", "trace.payloads"],
     "operator": ["intent.submit", "execution.start", "hold.set", "schedule.create", "schedule.disable"],
     "admin": ["execution.cancel", "execution.read", "trace.read", "policy.activate", "policy.read",
               "skill.install", "skill.read"],

@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterable
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from client import Answer, Client
 from fleet import SUBMITTERS, WORKSPACE, Fleet
@@ -26,11 +26,13 @@ TIMEOUT_MS = 30_000
 # For steps whose worker answers late or never.
 TIMEOUT_MS_SHORT = 2500
 
+CORRECTED_MINOR = 4500
+
 # The share of each kind of intent, in percent.
 KINDS = {
     "sequence": 16, "wide": 10, "approve": 12, "reject": 5, "expire": 4, "cancel_blocked": 3,
     "cancel": 4, "wait": 8, "retry": 8, "misbehave": 12, "rude": 3, "deadline": 4, "manual": 5,
-    "drafted": 3, "observe": 2, "faulty": 1, "mixed": 12,
+    "drafted": 3, "observe": 2, "faulty": 1, "mixed": 12, "corrected": 8,
 }  # fmt: skip
 
 # A step of a plan, as it is submitted.
@@ -169,6 +171,14 @@ class Plan:
             skipped, {**pay, "compensate": undoing},
         ]  # fmt: skip
 
+    def corrected(self) -> list[Step]:
+        """A payment that an approver corrects. The next step fails, so it is refunded."""
+        self.vote = "correct"
+        refund = work("", action="note", minor=9000)
+        del refund["id"], refund["needs"]
+        pay = work("pay", action="pay", minor=9000, currency="EUR", ms=self.ms())
+        return [{**pay, "compensate": refund}, work("last", ["pay"], how=["refuse"])]
+
     def action_of(self, step: str) -> str:
         """The action of a step, which may be for an item of a list, or undo another one."""
         for planned in self.steps:
@@ -198,6 +208,13 @@ class Plan:
         return body
 
 
+class Vote(NamedTuple):
+    execution: str
+    step: str
+    by: str
+    shown: dict[str, Any] | None  # the inputs in the approver's list
+
+
 class Book:
     """The answers that clients got: the promises that the log is held to."""
 
@@ -210,6 +227,8 @@ class Book:
         self.feeds: dict[str, list[int]] = {}  # by execution: versions in the order they came
         self.answers: Counter[tuple[str, str]] = Counter()
         self.broken: list[str] = []
+        self.votes: list[Vote] = []  # every approval that was sent, whether or not it was acknowledged
+        self.corrections: set[tuple[str, str, str]] = set()  # execution, step and author of each one that was sent
         self.unanswered: set[int] = set()
         self.followed: set[str] = set()  # executions whose feed was read to its end
 
@@ -340,11 +359,36 @@ class Story(threading.Thread):
             "executionId": self.execution, "stepId": blocked["stepId"], "blockId": blocked["blockId"],
             "planHash": blocked["planHash"], "inputsDigest": blocked["inputsDigest"],
         }  # fmt: skip
-        if self.plan.vote == "approve":
-            self.until_answered("execution.approve", {**ballot, "approvedBy": "approver"}, "approver")
-        else:
+        if self.plan.vote == "reject":
             reason = {"rejectedBy": "approver", "reason": "it is only a drill"}
             self.until_answered("execution.reject", {**ballot, **reason}, "approver")
+            return
+        shown = self.shown(blocked["blockId"])
+        is_corrected = self.plan.vote == "correct"
+        if is_corrected and shown and shown["minor"] != CORRECTED_MINOR:
+            self.book.corrections.add((self.execution, blocked["stepId"], "corrector"))
+            change = {"inputs": shown | {"minor": CORRECTED_MINOR}, "reason": "half of it was returned"}
+            del ballot["planHash"]
+            self.until_answered("execution.correct", ballot | change, "corrector")
+            return
+        # The author of a correction tries first, and must be rejected.
+        for who in ["corrector", "approver"] if is_corrected else ["approver"]:
+            self.book.votes.append(Vote(self.execution, blocked["stepId"], who, shown))
+            self.until_answered("execution.approve", {**ballot, "approvedBy": who}, who)
+
+    def shown(self, block: str) -> dict[str, Any] | None:
+        """The inputs that approvers are shown for an approval request, or None if it is no longer listed."""
+        while not self.over.is_set():
+            self.turn += 1
+            answer = self.client.query("approver", f"/v1/approvals?executionId={self.execution}", self.turn)
+            for item in answer.body.get("items", []):
+                if item["approval"]["blockId"] == block:
+                    return dict(item["inputs"])
+            record = self.client.query("approver", f"/v1/executions/{self.execution}", self.turn).body
+            if record.get("execution", {}).get("status") in ("completed", "failed"):
+                break
+            self.pause()
+        return None
 
     def until_answered(self, operation: str, body: dict[str, Any], who: str | None = None) -> None:
         """Repeats a command until it is answered. A repeated command has the same effect and answer."""

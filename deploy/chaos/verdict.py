@@ -274,6 +274,7 @@ def commands_kept(evidence: Evidence) -> Iterator[str]:
         "execution.approve": "execution.approved", "execution.reject": "execution.rejected",
         "execution.cancel": "execution.cancel.requested", "execution.start": "execution.started",
         "plan.compile": "plan.drafted", "execution.signal": "execution.signalled",
+        "execution.correct": "execution.step.corrected",
     }  # fmt: skip
     for told in evidence.book.commands:
         events = evidence.executions.get(told["execution"], [])

@@ -43,12 +43,12 @@ class Worker:
         # The last entry counts for all later attempts.
         hows = request["inputs"].get("how") or ["ok"]
         how = hows[min(request["attempt"], len(hows)) - 1]
-        self.note(request, dispatched=how)
+        self.note(request, dispatched=how, inputs=request["inputs"])
         call = asyncio.create_task(self.answer(message, request, how))
         self.calls.add(call)
         call.add_done_callback(self.calls.discard)
 
-    def note(self, request: dict[str, Any], **what: str) -> None:
+    def note(self, request: dict[str, Any], **what: object) -> None:
         line = {
             "at": round(time.time(), 3),
             "key": request["idempotencyKey"],

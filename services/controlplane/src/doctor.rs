@@ -11,6 +11,7 @@
 //! * [`clocks`]: whether all have the same time
 //! * [`people`]: tokens, and the approvers that policies ask for
 //! * [`workers`]: whether somebody serves the skills
+//! * [`incidents`]: whether any are open
 
 pub mod addresses;
 pub mod broker;
@@ -18,6 +19,7 @@ pub mod certificates;
 pub mod clocks;
 pub mod disk;
 pub mod finding;
+pub mod incidents;
 pub mod people;
 pub mod permissions;
 pub mod setup;
@@ -94,6 +96,10 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
             Group {
                 about: "workers",
                 findings: workers::look(&setup).await,
+            },
+            Group {
+                about: "incidents",
+                findings: incidents::check(&setup).await.into_iter().collect(),
             },
         ]);
     }

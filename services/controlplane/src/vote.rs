@@ -100,10 +100,16 @@ pub async fn approve(approve: Approve, global: &Global) -> Result<(), Failure> {
     ask(&session, &ballot, "approve", approve.yes).await?;
     let output = cast_for(&session.api, &ballot, approve.note).await?;
     let screen = session.screen;
+    let mut votes = ballot.approval.votes.iter();
+    let is_repeated = votes.any(|vote| vote.by == session.api.principal);
     screen.answer(&output, || {
         format!(
             "{}  execution {}",
-            screen.good("approved"),
+            screen.good(if is_repeated {
+                "already approved by you"
+            } else {
+                "approved"
+            }),
             screen.state(output.status.as_str())
         )
     });

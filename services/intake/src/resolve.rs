@@ -35,6 +35,7 @@ pub(crate) async fn resolve(
     let by = call.acting(input.resolved_by.as_ref())?;
     let catalogue = catalogue(call, input.resolution).await?;
     let (execution_id, step_id) = (input.execution_id, input.step_id);
+    let resumes = input.resume != Some(false);
     let answer = Answer {
         step: step_id.clone(),
         run: input.run_id,
@@ -48,12 +49,18 @@ pub(crate) async fn resolve(
         reason: input.reason,
     };
     let done = decided(call, execution_id, |known, now| {
+        if !resumes {
+            intake::check_stays_stopped(known)?;
+        }
         intake::resolve(known, &answer, &catalogue, now)
     })
     .await?;
     let said = said(&done.history, &step_id, input.run_id).ok_or_else(unrecorded)?;
     // The word is stored from here on. A request that ended between the two is sent again.
     let done = decided(call, execution_id, |known, now| {
+        if !resumes {
+            return Ok(Vec::new());
+        }
         intake::go_on(known, said.run_id, &answer.by, &answer.reason, now)
     })
     .await?;

@@ -146,8 +146,8 @@ codes! {
         "name the workspace of the credential";
     NotEligible = "NOT_ELIGIBLE", 403, "not an eligible approver",
         "ask one of those whom `execution.get` lists as eligible";
-    RequesterCannotApprove = "REQUESTER_CANNOT_APPROVE", 403, "the requester cannot vote",
-        "ask someone else to vote; a requester who changes his mind cancels";
+    RequesterCannotApprove = "REQUESTER_CANNOT_APPROVE", 403, "requesters and authors cannot approve",
+        "ask another approver; to withdraw your own request, cancel it";
     MayNotResolve = "MAY_NOT_RESOLVE", 403, "another person has to say it",
         "have someone say what became of the step who did not ask for it";
     OwnerUnknown = "OWNER_UNKNOWN", 403, "nobody can vouch for the owner later",

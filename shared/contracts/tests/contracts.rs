@@ -11,6 +11,7 @@
 mod contracts {
     mod asyncapi;
     mod canonical;
+    mod documents;
     mod envelope;
     mod files;
     mod hashes;

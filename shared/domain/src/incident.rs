@@ -97,9 +97,9 @@ pub fn advice(code: &str) -> &'static str {
              backup, and check which steps took effect before you submit the missing ones."
         }
         COMPENSATION_FAILED => {
-            "An effect was not reversed. Remove the cause and retry the execution, which runs only its unfinished \
-             compensations. If you reverse the effect manually, resolve the compensation step as done instead. \
-             Then resolve the incident."
+            "A run ended without reversing an effect. `execution explain` lists the compensations that are still \
+             unfinished. Retry from each one, or resolve it as done if you reversed the effect manually. Then \
+             resolve the incident, which does not close automatically."
         }
         "LOG_FORKED" => {
             "Two events stand in one place. Look for a broker that was restored from an old copy, or \

@@ -218,7 +218,13 @@ fn conclude(
     }
     if !blind.is_empty() {
         let by = engine.judges_by(&blind, step, ruling);
-        reasons.extend(limits::told::untold(engine, &facts.actor, step, &blind, by));
+        reasons.extend(limits::told::untold(
+            engine,
+            &facts.actor,
+            step,
+            &blind,
+            ruling,
+        ));
         if by.is_some() {
             verdict = Verdict::Blocked;
         }

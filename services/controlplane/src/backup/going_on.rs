@@ -113,9 +113,13 @@ async fn cancel_one(
     let state = load(journal.as_ref(), &aggregate, execution.version).await;
     let state: Execution = state.map_err(anyhow::Error::new)?;
     let now = System.now();
-    let decided = intake::existing(&state, id)
-        .and_then(|known| intake::cancel(known, by, Some(REASON), now))
-        .map_err(anyhow::Error::new)?;
+    let decided =
+        intake::existing(&state, id).and_then(|known| intake::cancel(known, by, Some(REASON), now));
+    let decided = match decided {
+        // It is stopping already, and cannot resume.
+        Err(intake::Rejection::Ended(_)) => Vec::new(),
+        decided => decided.map_err(anyhow::Error::new)?,
+    };
     let cause = Cause {
         id: None,
         traceparent: state.traceparent().map(str::to_owned),

@@ -152,9 +152,15 @@ fn tell(restored: &Restored, next: &str, screen: Screen) -> Result<(), Failure> 
                 count(*number, "message")
             ),
         };
+        let repeats = if summary.unfinished > 0 && *cancelled == 0 {
+            "warning: steps that ran after the backup will run again, even if their tool ignores idempotency keys; \
+             check them first, or restore with `--unfinished cancel`\n"
+        } else {
+            ""
+        };
         format!(
             "{executions} restored, {under_way}\n\
-             {events} decided again, without a difference\n{left_out}{next}"
+             {events} decided again, without a difference\n{left_out}{repeats}{next}"
         )
     });
     if is_clean {

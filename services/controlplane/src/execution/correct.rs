@@ -5,14 +5,15 @@ use std::time::Duration;
 use contracts::{
     event::EventName,
     ids::{ExecutionId, StepId},
-    operations::execution::{CorrectInput, CorrectOutput},
+    operations::execution::{CorrectInput, CorrectOutput, ExecutionRecord},
     registry::OperationName,
 };
 use tokio::time::timeout;
 
 use super::view::record;
 use crate::{
-    api::Api, ask::input::InputText, failure::Failure, feed::Feed, session::Global, vote::said,
+    api::Api, ask::input::InputText, failure::Failure, feed::Feed, screen::plain, session::Global,
+    vote::said,
 };
 
 /// The longest wait for the evaluation, which a hold or a pause can delay indefinitely.
@@ -24,7 +25,7 @@ pub struct Args {
     execution: ExecutionId,
     /// The step that waits for votes
     step: StepId,
-    /// All its inputs: a file, `-` for standard input, or the JSON itself
+    /// All its inputs: a file, `-` for standard input, or JSON. If policy denies them, the execution ends
     #[arg(long, value_name = "FILE|JSON")]
     inputs: String,
     /// Why, for whoever asked for it
@@ -48,16 +49,26 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         .ask(OperationName::ExecutionCorrect, &input)
         .await?;
     // The correction is stored, so a feed that fails or is slow changes nothing.
-    let _ = timeout(EVALUATION_WAIT, evaluated(&session.api, &output)).await;
+    let evaluated = timeout(EVALUATION_WAIT, evaluated(&session.api, &output)).await;
+    let record = evaluated.ok().and_then(Result::ok).flatten();
+    let failure = record.and_then(|it| it.failure?.message);
     session.screen.answer(&output, || {
         let step = &output.step_id;
-        format!("corrected  policy evaluates `{step}` with the new inputs, and voting starts again")
+        match &failure {
+            Some(cause) => format!("corrected  the execution has stopped: {}", plain(cause)),
+            None => format!(
+                "corrected  policy evaluates `{step}` with the new inputs, and voting starts again"
+            ),
+        }
     });
     Ok(())
 }
 
 /// Waits until policy has evaluated the new inputs, so that the next command can vote on them.
-async fn evaluated(api: &Api, corrected: &CorrectOutput) -> Result<(), Failure> {
+async fn evaluated(
+    api: &Api,
+    corrected: &CorrectOutput,
+) -> Result<Option<ExecutionRecord>, Failure> {
     let mut feed = Feed::of(api, corrected.execution_id);
     let at = corrected.corrected_at.to_string();
     let mut is_after = false;
@@ -68,11 +79,11 @@ async fn evaluated(api: &Api, corrected: &CorrectOutput) -> Result<(), Failure> 
             event.known(),
             Some(EventName::StepBlocked | EventName::StepStarted)
         );
-        if is_after && is_about_step && is_decided {
-            return record(api, corrected.execution_id, feed.position())
-                .await
-                .map(drop);
+        let has_failed = event.known() == Some(EventName::ExecutionFailed);
+        if is_after && (has_failed || (is_about_step && is_decided)) {
+            let found = record(api, corrected.execution_id, feed.position()).await?;
+            return Ok(Some(found.execution));
         }
     }
-    Ok(())
+    Ok(None)
 }

@@ -1,7 +1,13 @@
 //! `execution explain`: what an execution waits for, and what would move it.
 
 use contracts::{
-    ids::ExecutionId, operations::explanation::Explained, plan::Status, registry::OperationName,
+    ids::ExecutionId,
+    operations::{
+        execution::ExecutionRecord,
+        explanation::{Explained, Standing},
+    },
+    plan::Status,
+    registry::OperationName,
 };
 use serde::Serialize;
 
@@ -37,7 +43,7 @@ pub async fn run(execution_id: ExecutionId, global: &Global) -> Result<(), Failu
     };
     session.screen.answer(&answer, || {
         let said = answer.explanation.iter();
-        let said = said.map(|explained| told(&session, execution_id, explained));
+        let said = said.map(|explained| told(&session, &output.execution, explained));
         said.collect::<Vec<_>>().join("\n")
     });
     Ok(())
@@ -48,14 +54,17 @@ pub async fn run(execution_id: ExecutionId, global: &Global) -> Result<(), Failu
     clippy::wildcard_enum_match_arm,
     reason = "only what a person types here has a command"
 )]
-fn told(session: &Session, execution: ExecutionId, explained: &Explained) -> String {
-    let screen = session.screen;
+fn told(session: &Session, record: &ExecutionRecord, explained: &Explained) -> String {
+    let (screen, execution) = (session.screen, record.execution_id);
+    let mut steps = record.steps.iter().flatten();
+    let is_compensation =
+        steps.any(|it| it.undoes.is_some() && Some(&it.id) == explained.step_id.as_ref());
     let mut lines = vec![plain(&explained.text)];
     if let Some(next) = &explained.next {
         lines.push(format!("  {}", plain(next)));
     }
     let step = explained.step_id.as_ref().map(ToString::to_string);
-    let step = step.unwrap_or_default();
+    let step = step.unwrap_or_else(|| "<step>".to_owned());
     let commands = explained.operations.iter().filter_map(|operation| {
         let words = match OperationName::parse(operation)? {
             OperationName::ExecutionApprove => format!("execution approve {execution} {step}"),
@@ -65,9 +74,16 @@ fn told(session: &Session, execution: ExecutionId, explained: &Explained) -> Str
             OperationName::ExecutionStart => format!("execution start {execution}"),
             OperationName::ExecutionCancel => format!("execution cancel {execution}"),
             OperationName::ExecutionResume => format!("execution resume {execution}"),
+            OperationName::ExecutionRetry if is_compensation => {
+                format!("execution retry {execution} --from {step}")
+            }
             OperationName::ExecutionRetry => format!("execution retry {execution}"),
             OperationName::ExecutionResolve => {
-                let choice = "--done --output …|--not-done|--retry";
+                let choice = match (is_compensation, record.status) {
+                    (true, _) if explained.kind == Standing::Failed => "--done",
+                    (true, _) | (_, Status::Stopping) => "--done|--not-done",
+                    (false, _) => "--done --output …|--not-done|--retry [--no-resume]",
+                };
                 format!("execution resolve {execution} {step} {choice} --reason …")
             }
             OperationName::IncidentList => format!("incident list --execution {execution}"),

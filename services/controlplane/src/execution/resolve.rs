@@ -23,6 +23,9 @@ pub struct Args {
     /// output schema. It is optional if no other step reads it or has a condition
     #[arg(long, value_name = "FILE|JSON", requires = "done")]
     output: Option<String>,
+    /// Only record the outcome, and leave the failed execution stopped
+    #[arg(long, conflicts_with = "retry")]
+    no_resume: bool,
     /// How you know, for the record
     #[arg(long, value_parser = said)]
     reason: String,
@@ -34,7 +37,8 @@ struct What {
     /// Its effect happened: continue without calling the worker again
     #[arg(long)]
     done: bool,
-    /// Its effect did not happen and the tool has stopped: run it again, unless an agent has received a definite failure
+    /// Its effect did not happen and the tool has stopped: run it again, unless a rollback is running or an agent
+    /// has received a definite failure
     #[arg(long)]
     not_done: bool,
     /// Do it again, although it may have been done
@@ -71,12 +75,25 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         output,
         run_id: execution.run_id,
         resolved_by: None,
+        resume: args.no_resume.then_some(false),
     };
     let output: ResolveOutput = api.ask(OperationName::ExecutionResolve, &input).await?;
+    let mut steps = execution.steps.iter().flatten();
+    let is_compensation = steps.any(|it| it.id == output.step_id && it.undoes.is_some());
+    let left = execution.unfinished_compensations.iter().flatten();
+    let left = left.filter(|id| **id != output.step_id).count();
     screen.answer(&output, || {
+        let step = &output.step_id;
         let status = screen.state(output.status.as_str());
         match (&output.run_id, output.unresolved.as_deref()) {
             (Some(run), _) => format!("recorded  the execution continues as run {run}  {status}"),
+            (None, _) if is_compensation && output.resolution != Resolution::Done => format!(
+                "recorded  `{step}` has not run again: use `execution retry --from {step}` once the execution has ended"
+            ),
+            (None, None) if is_compensation && execution.status == Status::Failed => match left {
+                0 => "recorded  the rollback is complete".to_owned(),
+                _ => format!("recorded  unfinished compensations: {left}, which `execution explain` lists"),
+            },
             (None, None) if output.status == Status::Stopping => "recorded  the rollback continues".to_owned(),
             (None, None) if output.status != Status::Failed => format!("recorded  the execution resumes  {status}"),
             (None, None) => {

@@ -101,6 +101,11 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
         let text = format!("{}{}", plain(&failure.code), message.unwrap_or_default());
         say("failure", screen.alert(&text));
     }
+    for held in record.held.iter().flatten() {
+        let reason = plain(held.hold.reason.as_deref().unwrap_or("no reason given"));
+        let text = format!("placed by {}: {reason}", held.hold.placed_by);
+        say("hold", screen.waiting(&text));
+    }
     for comment in record.comments.iter().flatten() {
         let (by, at, text) = (&comment.by, comment.at, plain(&comment.text));
         say("comment", format!("{by} at {at}: {text}"));

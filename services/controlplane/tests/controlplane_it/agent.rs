@@ -26,6 +26,7 @@ use tokio::{
     sync::oneshot,
 };
 
+use crate::users::{token_of, with_token};
 use crate::world::{Answer, World, command};
 
 type Calls = Arc<Mutex<Vec<Value>>>;
@@ -286,6 +287,19 @@ impl Office {
             .ask(&["execution", "approve", execution, "--yes"]);
     }
 
+    /// Adds an approver, who approves the execution's pending step.
+    pub async fn approve_as(&self, name: &str, execution: &str) {
+        let token = token_of(&self.world.ask(&["user", "add", name, "--role", "approver"]));
+        let words = ["execution", "approve", execution, "--yes"];
+        // Each service reloads the principals on its own.
+        let approved = eventually(|| {
+            Some(with_token(&self.world, &token, &words))
+                .filter(|it| !it.err.contains("UNAUTHENTICATED"))
+        })
+        .await;
+        assert_eq!(approved.code, 0, "{}", approved.err);
+    }
+
     /// Waits until lists reflect the current state of an execution.
     pub fn wait_until_listed(&self, execution: &str) {
         self.approval(execution);
@@ -390,4 +404,19 @@ pub fn pending(result: &Value) -> String {
 #[track_caller]
 pub fn contains(block: &Value, part: &str) {
     assert!(block["text"].as_str().unwrap().contains(part), "{block}");
+}
+
+/// Repeats a query until it has a result.
+pub async fn eventually<T>(query: impl Fn() -> Option<T>) -> T {
+    let found = async {
+        let mut ticks = tokio::time::interval(std::time::Duration::from_millis(50));
+        loop {
+            ticks.tick().await;
+            if let Some(found) = query() {
+                return found;
+            }
+        }
+    };
+    let limit = std::time::Duration::from_secs(30);
+    tokio::time::timeout(limit, found).await.unwrap()
 }

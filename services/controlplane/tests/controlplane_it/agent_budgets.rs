@@ -122,10 +122,10 @@ async fn a_correction_does_not_remove_the_need_for_approval() {
         .world
         .ask(&[&["execution", "correct", &id, "call"], &inputs[..]].concat());
     agent
-        .wait_until_pending_with(&id, "required approval before its inputs were corrected")
+        .wait_until_pending_with(&id, "required approval before it was corrected")
         .await;
     assert_eq!(office.calls().len(), 1);
-    office.approve(&id);
+    office.approve_as("second", &id).await;
     patient.wait_for(&id).await;
     assert_eq!(office.calls(), [json!({}), json!({ "n": 2 })]);
     office.replays_without_differences();

@@ -167,7 +167,7 @@ async fn an_agent_learns_of_holds_and_corrections() {
         sent
     );
 
-    office.approve(&sent);
+    office.approve_as("second", &sent).await;
     let result = patient.wait_for(&sent).await;
     assert_eq!(result["content"][0], text("call 1"));
     contains(&result["content"][1], r#"{"to":"team"}"#);

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::agent::{Office, contains, execution, id, pending};
+use crate::agent::{Office, contains, eventually, execution, id, pending};
 
 #[tokio::test]
 async fn a_plan_may_be_a_string_that_names_tools_and_runs_again_once_collected() {
@@ -93,13 +93,15 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
         .world
         .type_in(&["execution", "approve", &id, "--yes"])
         .out;
-    assert!(prompt.contains("replaced the inputs: only 10"), "{prompt}");
+    assert!(prompt.contains("/n: 100 -> 10"), "{prompt}");
+    assert!(office.calls().is_empty());
+    office.approve_as("second", &id).await;
     agent
         .wait_until_pending_with(&id, "check that this step still reverses it")
         .await;
     correct("a-undo", r#"{"n": -10}"#);
     agent.wait_until_pending_with(&id, "waits for").await;
-    office.approve(&id);
+    office.approve_as("third", &id).await;
     contains(
         &patient.wait_for(&id).await["content"][0],
         "It has undone `a`.",
@@ -332,7 +334,7 @@ async fn a_repeated_plan_joins_the_pending_one_whatever_its_text() {
 }
 
 #[tokio::test]
-async fn compensation_requires_approval_only_while_a_write_may_still_be_running() {
+async fn compensation_requires_approval_only_while_a_write_has_an_unknown_outcome() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let plan = |tool: &str, reply: Value| {
@@ -341,33 +343,22 @@ async fn compensation_requires_approval_only_while_a_write_may_still_be_running(
             { "id": "b", "uses": tool, "needs": ["a"], "retry": { "maxAttempts": 1 }, "with": { "reply": reply } },
         ] } })
     };
+    let read = plan("office__get", json!("crash"));
+    let result = patient.call("submit_plan", read).await;
+    contains(&result["content"][0], "It has undone `a`.");
+    assert_eq!(office.calls().len(), 3);
+
     let error = json!({ "content": [], "isError": true });
-    for arguments in [
-        plan("office__set", error),
-        plan("office__get", json!("crash")),
-    ] {
-        let result = patient.call("submit_plan", arguments).await;
+    for (reply, calls) in [(error, 5), (json!("crash"), 8)] {
+        let id = pending(&agent.call("submit_plan", plan("office__set", reply)).await);
+        agent
+            .wait_until_pending_with(&id, "step `b` has an unknown outcome")
+            .await;
+        assert_eq!(office.calls().len(), calls);
+        office.approve(&id);
+        let result = patient.wait_for(&id).await;
         contains(&result["content"][0], "It has undone `a`.");
     }
-    assert_eq!(office.calls().len(), 6);
-
-    let id = pending(
-        &agent
-            .call("submit_plan", plan("office__set", json!("crash")))
-            .await,
-    );
-    agent
-        .wait_until_pending_with(
-            &id,
-            "step `b` has an unknown outcome and may still be running",
-        )
-        .await;
-    assert_eq!(office.calls().len(), 8);
-    office.approve(&id);
-    contains(
-        &patient.wait_for(&id).await["content"][0],
-        "It has undone `a`.",
-    );
     office.replays_without_differences();
 }
 
@@ -402,4 +393,61 @@ async fn an_approver_is_warned_of_a_misspelt_input() {
         prompt.contains("may ignore the unknown input `/dryrun`"),
         "{prompt}"
     );
+}
+
+#[tokio::test]
+async fn a_failed_compensation_is_an_incident_until_an_operator_resolves_it() {
+    let office = Office::open().await;
+    let (agent, world) = (office.patient_agent().await, &office.world);
+    let failure = json!({ "reply": { "content": [], "isError": true } });
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office__set", "with": {}, "compensate": { "uses": "office__set", "with": failure } },
+        { "id": "b", "uses": "office__get", "needs": ["a"], "with": failure },
+    ] });
+    let result = agent
+        .call("submit_plan", json!({ "text": "Set it", "plan": plan }))
+        .await;
+    let id = id(&result);
+    let incident = eventually(|| {
+        let listed = world.ask(&["incident", "list", "--execution", id]);
+        listed["items"].get(0).cloned()
+    })
+    .await;
+    assert_eq!(incident["code"], "COMPENSATION_FAILED");
+    let doctor = world.type_in(&["doctor"]).out;
+    assert!(doctor.contains("1 open incident"), "{doctor}");
+
+    let advice = world.type_in(&["execution", "explain", id]).out;
+    let commands = advice.lines().filter(|line| line.contains(id));
+    let commands: Vec<_> = commands.filter_map(|it| it.split_once(id)).collect();
+    assert_eq!(commands.len(), 1, "{advice}");
+    assert_eq!(commands[0].1, " a-undo --done|--not-done --reason …");
+    let words = ["execution", "resolve", id, "a-undo", "--done"];
+    let resolved = world.type_in(&[&words[..], &["--reason", "checked"]].concat());
+    assert!(
+        resolved.out.contains("the rollback is complete"),
+        "{}{}",
+        resolved.out,
+        resolved.err
+    );
+    assert_eq!(office.calls().len(), 3);
+    office.replays_without_differences();
+}
+
+#[tokio::test]
+async fn a_resolution_can_leave_the_execution_stopped() {
+    let office = Office::open().await;
+    let world = &office.world;
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office/set", "with": { "reply": { "content": [], "isError": true } } },
+        { "id": "b", "uses": "office/set", "needs": ["a"], "with": {} },
+    ] });
+    let id = world.submit(&["Set it twice", "--draft", &plan.to_string()]);
+    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 1);
+    let words = ["execution", "resolve", &id, "a", "--done", "--no-resume"];
+    let resolved = world.ask(&[&words[..], &["--reason", "checked"]].concat());
+    assert_eq!(resolved["status"], "failed");
+    assert_eq!(resolved["runId"], Value::Null);
+    assert_eq!(office.calls().len(), 1);
+    office.replays_without_differences();
 }

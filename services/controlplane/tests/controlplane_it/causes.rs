@@ -131,7 +131,7 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
             Cause::Never("only drafts have it that an earlier release refused")
         }
         Code::AlreadySignalled => {
-            let execution = stage.blocked(None).await.execution;
+            let execution = stage.awaiting_signal().await;
             let signal = OperationName::ExecutionSignal;
             let mut input = json!({ "executionId": execution, "name": "go", "data": 1 });
             stage.doors.ask("submitter", signal, &input).await.ok();

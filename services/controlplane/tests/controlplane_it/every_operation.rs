@@ -194,7 +194,7 @@ async fn in_order(stage: &Stage, shown: &Shown, operation: OperationName, door: 
             Request::of("approver", input).typed(&words)
         }
         OperationName::ExecutionSignal => {
-            let execution = stage.blocked(None).await.execution;
+            let execution = stage.awaiting_signal().await;
             let input = json!({ "executionId": execution, "name": "go", "data": { "door": 7 } });
             let words = [
                 "execution",

@@ -422,7 +422,8 @@ async fn worker(world: &World, context: &Value) -> mpsc::UnboundedReceiver<Call>
 }
 
 /// A step that runs for longer than any test needs.
-const WAITS: &str = r#"{"steps":[{"id":"hello","uses":"core.wait/wait","with":{"ms":600000}}]}"#;
+const WAITS: &str = r#"{"steps":[{"id":"hello","uses":"core.wait/wait","with":{"ms":600000}},
+    {"id":"parcel","uses":"core.signal/wait","needs":["hello"],"with":{"name":"delivered"}}]}"#;
 
 /// A draft that fails, because the output of its first step is not a duration for the second.
 const FAILS: &str = r#"{"steps":[

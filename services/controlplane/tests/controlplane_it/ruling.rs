@@ -205,10 +205,7 @@ async fn a_limit_that_is_used_up_asks_a_person() {
     let fourth = world.submit(&["Say hello", "--draft", hello]);
     wait_until(&world, &fourth, "execution.step.blocked").await;
     let explained = world.type_in(&["execution", "explain", &fourth]);
-    for told in [
-        "three greetings a month are enough",
-        "4th `echo` of `submitter`",
-    ] {
+    for told in ["three greetings a month are enough", "would reach 4 steps"] {
         assert!(explained.out.contains(told), "{}", explained.out);
     }
     world.ask(&["execution", "approve", &fourth, "hello", "--yes"]);
@@ -235,4 +232,37 @@ pub fn sample() -> Value {
             "risk": "low",
         }}},
     })
+}
+
+#[tokio::test]
+async fn rules_in_subdirectories_apply_and_those_that_cannot_match_are_reported() {
+    let world = World::up().await;
+    let bundle = world.directory.path().join("bundle");
+    let path = bundle.to_str().unwrap();
+    world.ask(&["policy", "default", "--write", path]);
+    fs::remove_file(bundle.join("bundle.json")).unwrap();
+    let settings = "thresholds:\n  large_amount_minor: 100\ninputs:\n  country: string\n";
+    fs::write(bundle.join("bundle.yaml"), settings).unwrap();
+    let rules = r#"@id("no-echo") forbid (principal, action, resource in Skill::"core.echo");
+        @id("typo") forbid (principal, action, resource == SkillAction::"core.echo/ecco");
+        @id("blind") forbid (principal, action, resource in Skill::"core.wait")
+        when { context has inputs.country && context.inputs.country == "XX" };"#;
+    for (directory, text) in [("team", rules), (".git", "not Cedar")] {
+        fs::create_dir(bundle.join(directory)).unwrap();
+        fs::write(bundle.join(directory).join("rules.cedar"), text).unwrap();
+    }
+    for command in ["check", "simulate", "activate"] {
+        let answer = world.type_in(&["policy", command, path]);
+        let output = answer.out + &answer.err;
+        assert_eq!(answer.code, 0, "{output}");
+        for warning in [
+            "did you mean `core.echo/echo`?",
+            "reads the input `country`",
+        ] {
+            assert!(output.contains(warning), "{command}: {output}");
+        }
+    }
+    let hello = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
+    let id = world.submit(&["Say hello", "--draft", hello]);
+    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 1);
 }

@@ -166,6 +166,19 @@ impl Stage {
         }
     }
 
+    /// An execution that waits for the signal `go`.
+    pub async fn awaiting_signal(&self) -> String {
+        let step = json!({ "id": "only", "uses": "core.signal/wait", "with": { "name": "go" } });
+        let then = json!({ "id": "then", "uses": "core.wait/wait", "with": { "ms": 600_000 } });
+        let ids = self
+            .submitted(&intent(&json!({ "steps": [step, then] })))
+            .await;
+        let execution = ids["executionId"].as_str().unwrap();
+        let started = EventName::StepStarted;
+        self.doors.until(WORKSPACE, execution, started).await;
+        execution.to_owned()
+    }
+
     /// The run of an execution whose step failed.
     pub async fn failed(&self) -> String {
         let ids = self.submitted(&intent(&desk("fail"))).await;

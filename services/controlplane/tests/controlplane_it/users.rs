@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Runs a command with this token.
-fn with_token(world: &World, token: &str, words: &[&str]) -> Answer {
+pub fn with_token(world: &World, token: &str, words: &[&str]) -> Answer {
     let mut context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     context["identities"] = json!({ "maria": { "id": "maria", "token": token } });
     let file = world.path("maria.json");
@@ -45,7 +45,7 @@ async fn until_let_in(world: &World, token: &str) {
     assert!(waited.is_ok(), "the token is not let in");
 }
 
-fn token_of(answer: &Value) -> String {
+pub fn token_of(answer: &Value) -> String {
     answer["token"].as_str().unwrap().to_owned()
 }
 

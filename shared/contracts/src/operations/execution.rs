@@ -284,6 +284,8 @@ message! {
         output: Value,
         /// The run that failed, as the caller saw it; the last one where it is absent.
         run_id: RunId,
+        /// With `false`, the outcome is only recorded, and the failed execution stays stopped. Default: `true`.
+        resume: bool,
         /// Anyone but the caller needs the grant `act-as`.
         resolved_by: PrincipalId,
     }

@@ -226,14 +226,16 @@ fn started(known: &mut Known, event: &ExecutionStarted) -> Fold {
 }
 
 fn cancel_requested(known: &mut Known, event: &CancelRequested) -> Fold {
-    if known.stop.is_some() {
+    if known.stop.is_some() && !known.may_cancel_stopping(Rules::recorded(event.rules)) {
         return Err("it is stopping already".to_owned());
     }
     let reason = event.reason.as_deref().unwrap_or("no reason given");
+    let earlier = known.stop.as_ref();
+    let earlier = earlier.map_or_else(String::new, |it| format!(" (after: {})", it.message));
     known.stop = Some(Stop {
         code: FailureCode::Cancelled,
         step: None,
-        message: format!("cancelled by `{}`: {reason}", event.by.id),
+        message: format!("cancelled by `{}`: {reason}{earlier}", event.by.id),
     });
     Ok(())
 }

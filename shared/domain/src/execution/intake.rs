@@ -48,7 +48,7 @@ pub use drafts::{RequestedPlan, draft_id, offer_draft, plan, planner_goes_on};
 pub use messages::{comment, signal};
 pub use rejection::{Decision, Rejection};
 pub use reports::{Failed, Report, report};
-pub use resolving::{Answer, go_on, resolve};
+pub use resolving::{Answer, check_stays_stopped, go_on, resolve};
 pub use submission::{Door, Submission, intent_id, keyed_id, request_id, submit};
 pub use votes::{Ballot, approve, reject};
 

@@ -208,6 +208,12 @@ impl Step {
         }
     }
 
+    /// Returns whether the step has one effect, with the inputs of the plan.
+    pub fn runs_as_planned(&self) -> bool {
+        let is_repeated = self.generation > 0 || self.unknown_effects > 0;
+        !is_repeated && self.corrected.is_none() && !matches!(self.state, StepState::Skipped { .. })
+    }
+
     /// The output, if the step is completed.
     pub fn output(&self) -> Option<&Value> {
         match &self.state {

@@ -18,7 +18,7 @@ use super::{
     context::{Context, Read, Reason},
     held::Waiting,
     rules::Rules,
-    state::{Known, Run, Stop},
+    state::{Known, Run, Stage, Stop},
     step::{Rollback, Step, StepState},
     steps::{self, Next},
 };
@@ -28,6 +28,14 @@ impl Known {
     /// others.
     pub fn moves(&self, step: &Step) -> bool {
         self.stop.is_some() == step.undoes.is_some()
+    }
+
+    /// Returns whether the execution is stopping and could still resume its plan, which a cancellation prevents.
+    pub(crate) fn may_cancel_stopping(&self, rules: Rules) -> bool {
+        let (Stage::Running(run), Some(stop)) = (&self.stage, &self.stop) else {
+            return false;
+        };
+        rules.finish_rollbacks() && stop.code.may_retry() && !run.has_undone()
     }
 }
 
@@ -72,7 +80,8 @@ impl Run {
     /// steps would rely on effects that no longer exist.
     pub fn has_undone(&self) -> bool {
         let mut steps = self.steps.values();
-        steps.any(|step| step.undone || (step.undoes.is_some() && step.attempts > 0))
+        let has_run = |step: &Step| step.attempts > 0 || step.output().is_some();
+        steps.any(|step| step.undone || (step.undoes.is_some() && has_run(step)))
     }
 
     /// Describes why the compensation `step` requires approval, whatever policy decides. It does if its planned

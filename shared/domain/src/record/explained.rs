@@ -22,10 +22,11 @@ const NO_WORKER: &str = "NO_WORKER";
 /// sentence.
 pub fn of(record: &ExecutionRecord) -> Vec<Explained> {
     let steps = || record.steps.iter().flatten();
-    let mut all: Vec<Explained> = steps().filter_map(doubt).collect();
+    let mut all: Vec<Explained> = steps().filter_map(|step| doubt(record, step)).collect();
     match record.status {
         Status::Completed | Status::Failed | Status::Rejected | Status::Corrupt => {
             all.push(end(record));
+            all.extend(steps().filter_map(|step| unfinished_compensation(record, step)));
         }
         Status::Stopping => {
             all.push(stopping(record));
@@ -222,21 +223,8 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         step_id: record.failure.as_ref().and_then(|it| it.step_id.clone()),
         ..failed
     };
-    if let Some(unfinished) = &record.unfinished_compensations {
-        let names: Vec<String> = unfinished.iter().map(|id| format!("`{id}`")).collect();
-        let advice = format!(
-            "The rollback is incomplete: {}. Retry from a compensation step to run it again, or resolve it as \
-             done if the effect was reversed manually. Do not do both.",
-            names.join(", ")
-        );
-        return then(
-            failed,
-            &advice,
-            [
-                OperationName::ExecutionRetry,
-                OperationName::ExecutionResolve,
-            ],
-        );
+    if record.unfinished_compensations.is_some() {
+        return then(failed, "The rollback is incomplete.", []);
     }
     match record.may_retry {
         Some(true) if record.collected_at.is_some() => then(
@@ -250,8 +238,8 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(true) if record.may_have_been_done.is_some() => then(
             failed,
-            "Look where the effect would show, and say what became of the step. Then it goes on, and \
-             does not repeat what was completed.",
+            "Check whether the step took effect, and resolve it. The plan then resumes, unless you disable that, \
+             and does not repeat completed steps.",
             [
                 OperationName::ExecutionResolve,
                 OperationName::ExecutionRetry,
@@ -281,6 +269,30 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
     }
 }
 
+/// A compensation that a failed execution has left unfinished. Its operations apply to this step.
+fn unfinished_compensation(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
+    let mut unfinished = record.unfinished_compensations.iter().flatten();
+    let reversed = step.undoes.as_ref();
+    let reversed = reversed.filter(|_| unfinished.any(|id| *id == step.id))?;
+    if step.may_have_been_done.is_some() {
+        return None;
+    }
+    let causes = [&step.skipped_because, &step.error_message, &step.error_code];
+    let cause = causes.into_iter().find_map(Option::as_deref);
+    let what = format!(
+        "did not reverse `{reversed}`: {}",
+        bare(cause.unwrap_or("it has not run"))
+    );
+    Some(then(
+        of_step(Standing::Failed, step, &what, None, None),
+        "Retry from this step to run it again. If you reversed the effect manually, resolve it as done instead.",
+        [
+            OperationName::ExecutionRetry,
+            OperationName::ExecutionResolve,
+        ],
+    ))
+}
+
 fn stopping(record: &ExecutionRecord) -> Explained {
     let why = record.stopping.as_ref();
     let message = why.and_then(|it| it.message.as_deref()).map(bare);
@@ -295,16 +307,27 @@ fn stopping(record: &ExecutionRecord) -> Explained {
     say(Standing::Stopping, format!("{what}{why}."))
 }
 
-fn doubt(step: &StepSummary) -> Option<Explained> {
+fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
     let doubt = step.may_have_been_done.as_ref()?;
     let explained = Explained {
         since: Some(doubt.since),
         ..of_step(Standing::InDoubt, step, bare(&doubt.message), None, None)
     };
     if step.may_resolve == Some(true) {
+        let consequence = match (step.undoes.is_some(), record.status == Status::Stopping) {
+            (false, true) => {
+                " If it did, the plan may resume: cancel the execution first to continue the rollback."
+            }
+            (true, true) => " If it did not, retry from this step after the rollback has ended.",
+            (true, false) => " If it did not, the compensation then runs again.",
+            (false, false) if record.unfinished_compensations.is_some() => {
+                " That may resume the plan, unless you disable resuming."
+            }
+            (false, false) => "",
+        };
         return Some(then(
             explained,
-            "Check whether its effect happened, and resolve it.",
+            &format!("Check whether its effect happened, and resolve it.{consequence}"),
             [OperationName::ExecutionResolve],
         ));
     }

@@ -144,7 +144,10 @@ fn who_retries_what_may_have_been_done_confirms_it() {
     // The approval covered one payment, and not two.
     let again = retried(failed, &["pay"])
         .when_woken(1)
-        .then(["run 2 started", "pay blocked"]);
+        .then(["run 2 started", "pay proposed: InputsKnown"])
+        .when(Input::Verifier)
+        .when_woken(1)
+        .then(["pay blocked"]);
     let block = again.step("pay").block.as_ref().unwrap();
     let reason = &block.opened.reason;
     assert!(reason.starts_with("may have been done already"), "{reason}");

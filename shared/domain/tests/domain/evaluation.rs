@@ -24,7 +24,7 @@ fn decide(condition: &str, output: &Value) -> Result<bool, String> {
 const DECIDED: &[(&str, bool)] = &[
     ("o.n == 3 && o.n < 3.5 && 2.5 < o.n && o.n != 4", true),
     (
-        "o.n + 4 == 7 && o.n * 2 - 1 == 5 && o.n / 2 == 1.5 && int(o.n) / 2 == 1 && 3 / 2 == 1 && o.n % 2 == 1",
+        "o.n + 4 == 7 && o.n * 2 - 1 == 5 && double(o.n) / 2.0 == 1.5 && int(o.n) / 2 == 1 && 3 / 2 == 1 && o.n % 2 == 1",
         true,
     ),
     ("-o.n == -3 && o.f * 2.0 == 5.0 && o.f / 0.5 == 5.0", true),
@@ -85,6 +85,18 @@ const UNDECIDED: &[&str] = &[
 
 fn output() -> Value {
     json!({ "n": 3, "f": 2.5, "big": 9_007_199_254_740_993_i64, "t": "text", "b": true, "l": [1, 2, 3], "m": { "k": null } })
+}
+
+#[test]
+fn json_numbers_are_divided_as_doubles_however_they_are_written() {
+    for output in [
+        json!({ "errors": 30, "total": 100 }),
+        json!({ "errors": 30.0, "total": 100.0 }),
+    ] {
+        let rate = "steps.o.output.errors / steps.o.output.total";
+        assert_eq!(decide(&format!("{rate} < 0.05"), &output), Ok(false));
+        assert_eq!(decide(&format!("{rate} == 0.3"), &output), Ok(true));
+    }
 }
 
 #[test]

@@ -147,7 +147,10 @@ fn people_are_asked_anew_only_where_it_may_happen_twice() {
         .then(["run 2 started", "pay started #2"]);
     said(failed(), &answer("pay", Resolution::Retry, "bob"))
         .when_woken(1)
-        .then(["run 2 started", "pay blocked"]);
+        .then(["run 2 started", "pay proposed: InputsKnown"])
+        .when(Input::Verifier)
+        .when_woken(1)
+        .then(["pay blocked"]);
 }
 
 #[test]
@@ -222,7 +225,10 @@ fn it_goes_on_once_every_step_in_doubt_is_resolved() {
     assert!(intake::unresolved(world.known(), run).is_empty());
     world
         .when_woken(1)
-        .then(["run 2 started", "one started #2"]);
+        .then(["run 2 started", "one proposed: InputsKnown"])
+        .when(Input::Verifier)
+        .when_woken(1)
+        .then(["one started #2"]);
 }
 
 /// Another failure makes it a new question, unless the caller names the run that was looked at.

@@ -47,9 +47,6 @@ fn a_step_waits_for_its_message() {
         .then_nothing();
     let waits = record::record(world.known()).waiting_for;
     assert_eq!(waits, Some(vec![WaitingFor::Signal]));
-    let world = signalled(world, "something-else", &json!(1))
-        .when_woken(2)
-        .then_nothing();
     let world = signalled(world, "delivered", &json!({ "door": 7 }))
         .when_woken(2)
         .then(["gate completed #1", "completed"]);

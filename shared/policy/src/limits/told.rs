@@ -6,13 +6,13 @@ use contracts::{
     bundle::Bundle,
     facts::{Actor, StepFacts},
     limit::{Limit, LimitStanding, Window},
-    wording::{money, plain},
+    wording::{count, money, plain},
 };
 
 use super::{ACTOR, CURRENCY, SKILL};
 use crate::{
     dependence::{self, InputFact},
-    engine::Engine,
+    engine::{Engine, Ruling},
 };
 
 /// Says of each limit of a bundle what it counts.
@@ -51,27 +51,24 @@ pub(crate) fn standings(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec
     let limits = engine.covering(step);
     let told = limits.filter_map(|(name, limit)| {
         let standing = step.limits.get(name)?;
-        Some(self::standing(engine, limit, actor, step, standing))
+        Some(self::standing(engine, (name, limit), actor, step, standing))
     });
     told.collect()
 }
 
-/// Says how a step stands in a limit: “3rd `refund` of `bot` on 2026-03-02, 480.00 EUR together”.
+/// Describes the total that a step leads to: “budget `refunds` of `bot` on 2026-03-02 would reach 3 steps and
+/// 480.00 EUR”.
 fn standing(
     engine: &Engine,
-    limit: &Limit,
+    (name, limit): (&str, &Limit),
     actor: &Actor,
     step: &StepFacts,
     LimitStanding { window, tally, .. }: &LimitStanding,
 ) -> String {
-    let of = match limit.of.len() {
-        1 => format!("`{}`", step.action),
-        _ => "step that counts".to_owned(),
-    };
-    let of = if limit.autonomous {
-        format!("{of} by itself")
+    let noun = if limit.autonomous {
+        "automatic step"
     } else {
-        of
+        "step"
     };
     let by = limit.by.iter().filter_map(|by| {
         let value = plain(&engine.value(by, actor, step)?);
@@ -85,30 +82,36 @@ fn standing(
     let by: String = by.collect();
     let when = when(limit.per, window);
     let sum = tally.amount.as_ref().map(money);
-    let sum = sum.map_or_else(String::new, |sum| format!(", {sum} together"));
-    format!("{} {of}{by} {when}{sum}", ordinal(tally.count))
+    let sum = sum.map_or_else(String::new, |sum| format!(" and {sum}"));
+    let steps = count(tally.count.into(), noun);
+    format!(
+        "budget `{}`{by} {when} would reach {steps}{sum}",
+        plain(name)
+    )
 }
 
-/// Says which limits cannot be told, and why. `by` is the policy that judges by one of them.
+/// Lists the budgets whose totals are unknown, each with the cause and a policy that depends on it.
 pub(crate) fn untold(
     engine: &Engine,
     actor: &Actor,
     step: &StepFacts,
     unknown: &BTreeSet<InputFact>,
-    by: Option<&str>,
+    ruling: &Ruling,
 ) -> Vec<String> {
-    let judges = by.map_or_else(String::new, |by| {
-        format!(", and policy `{by}` judges by it")
-    });
     let told = |(name, limit): (&String, &Limit)| {
-        let [count, sum] = dependence::of_limit(name);
+        let mut facts = BTreeSet::from(dependence::of_limit(name));
+        facts.retain(|fact| unknown.contains(fact));
+        let policy = engine.judges_by(&facts, step, ruling);
+        let policy = policy.map_or_else(String::new, |id| {
+            format!(", and policy `{id}` depends on it")
+        });
         let missing = |by: &&String| engine.value(by, actor, step).is_none();
         let why = match limit.by.iter().find(missing) {
             Some(missing) => format!("the step has no `{missing}` that can be read"),
             None => "an amount could not be read, or there are several currencies".to_owned(),
         };
-        let is_unknown = unknown.contains(&count) || unknown.contains(&sum);
-        is_unknown.then(|| format!("the limit `{name}` cannot be told{judges}: {why}"))
+        (!facts.is_empty())
+            .then(|| format!("the total of budget `{name}` is unknown{policy}: {why}"))
     };
     engine.covering(step).filter_map(told).collect()
 }
@@ -123,16 +126,4 @@ fn when(per: Window, window: &str) -> String {
         Window::Day => format!("on {window}"),
         Window::Month => format!("in {window}"),
     }
-}
-
-/// 1st, 2nd, 3rd, 4th, 11th, 21st.
-fn ordinal(number: u32) -> String {
-    let ending = match (number % 100, number % 10) {
-        (11..=13, _) => "th",
-        (_, 1) => "st",
-        (_, 2) => "nd",
-        (_, 3) => "rd",
-        _ => "th",
-    };
-    format!("{number}{ending}")
 }

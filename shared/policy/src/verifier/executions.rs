@@ -29,6 +29,9 @@ use super::{
 };
 use crate::{ENGINE_VERSION, engine::Engine, facts, judge};
 
+/// The most verdicts in one decision. If another writer comes first, they are all evaluated again.
+const VERDICTS_AT_ONCE: usize = 32;
+
 /// The next events of an execution, and those of its budgets.
 #[derive(Debug)]
 pub struct Decision {
@@ -86,8 +89,12 @@ impl Judge {
         budgets: &Budgets,
     ) -> Result<Decision, MissingBudgets> {
         let mut ledger = Ledger::new(budgets);
-        for step in state.known().into_iter().flat_map(Known::effective_steps) {
-            ledger.release(step, now);
+        if let Some(known) = state.known() {
+            let steps = known.steps().into_iter().flatten();
+            let unused = steps.filter(|(_, step)| step.reservations.released().is_some());
+            for step in unused.filter_map(|(id, _)| known.effective(id)) {
+                ledger.release(step, now);
+            }
         }
         let events = self.judged(state, catalogue, now, Record::Nothing, &mut ledger);
         Ok(Decision {
@@ -129,11 +136,7 @@ impl Judge {
         };
         match verification::question(state) {
             Question::Plan(compiled) => judging.plan(compiled, record.plan(), ledger),
-            // One at a time: another writer may come first, and all later verdicts would be wasted.
-            Question::Steps(proposed) => (proposed.first())
-                .and_then(|first| judging.step(first, record.step(first), ledger))
-                .into_iter()
-                .collect(),
+            Question::Steps(proposed) => judging.steps(&proposed, record, ledger),
             Question::Reject(judged) => vec![verification::plan_rejected(
                 known,
                 &judged.compiled,
@@ -220,6 +223,35 @@ impl Judging<'_> {
         verification::plan_verified(known, compiled, answer, &basis, now)
     }
 
+    /// The verdicts on the first proposals. They end with one that changes a budget, because its reservation would
+    /// be wasted if the verdicts before it could not be stored, and before one that needs another budget.
+    fn steps(
+        &self,
+        proposed: &[Proposed<'_>],
+        record: Record<'_>,
+        ledger: &mut Ledger,
+    ) -> Vec<Event> {
+        let most = if matches!(record, Record::Nothing) {
+            VERDICTS_AT_ONCE
+        } else {
+            1
+        };
+        let mut events = Vec::new();
+        for proposed in proposed.iter().take(most) {
+            let Some(event) = self.step(proposed, record.step(proposed), ledger) else {
+                if !events.is_empty() {
+                    ledger.forget_missing();
+                }
+                break;
+            };
+            events.push(event);
+            if ledger.has_updates() {
+                break;
+            }
+        }
+        events
+    }
+
     /// Returns `None` if a budget has to be loaded first.
     fn step(
         &self,
@@ -256,16 +288,13 @@ impl Judging<'_> {
                 ));
             }
         };
-        let mut facts = match record.filter(|event| event.engine_version != ENGINE_VERSION) {
+        let facts = match record.filter(|event| event.engine_version != ENGINE_VERSION) {
             Some(event) => facts::step_as_recorded(facts, &event.facts),
             None => facts,
         };
         let engine = judge.active(&known.workspace, catalogue);
         let actor = &judged.verdict.facts.actor;
         let step = known.effective(proposed.step)?;
-        if known.rules.sum_current_amounts() && !facts.undoes {
-            facts.other_payments = payments::besides(known, proposed.step, catalogue);
-        }
         let mut facts = match (&engine, record) {
             (Some(engine), Some(event)) => ledger::as_recorded(engine, facts, &event.facts),
             (Some(engine), None) => ledger.read((engine, actor), facts, Some(step), now),
@@ -273,6 +302,9 @@ impl Judging<'_> {
         };
         if !ledger.is_complete() {
             return None;
+        }
+        if known.rules.sum_current_amounts() && !facts.undoes {
+            facts.other_payments = payments::besides(known, proposed.step, catalogue);
         }
         let verdict = judge::judge_step(
             engine.as_deref(),

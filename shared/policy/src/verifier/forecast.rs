@@ -1,7 +1,8 @@
 //! Adds up the steps of one plan in their budgets, so that the plan's verdict covers their combined use.
 //!
 //! A plan that runs adds up only the steps that start at once, because later steps may fall into another
-//! window. A preview also adds up the steps that certainly follow, and assumes that approvers agree.
+//! window. A preview also adds up the steps that certainly follow. Both assume that approvers agree, because a
+//! rejection ends the execution.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,8 +90,8 @@ pub(super) fn accumulate(engine: &Engine, plan: &Plan, facts: &mut Facts, now: T
         facts.steps.insert(planned.id.clone(), step.clone());
         let leave = match judge::first(Some(engine), facts, planned).verdict {
             Verdict::Autonomous => Leave::Policy,
-            Verdict::Assist if is_preview => Leave::People,
-            Verdict::Assist | Verdict::Blocked => continue,
+            Verdict::Assist => Leave::People,
+            Verdict::Blocked => continue,
         };
         forecast.assume(engine, &facts.actor, &step, now, leave);
     }

@@ -73,6 +73,15 @@ impl Ledger {
         self.missing.0.is_empty()
     }
 
+    /// Leaves the step that needed the missing budgets to a later decision.
+    pub fn forget_missing(&mut self) {
+        self.missing.0.clear();
+    }
+
+    pub const fn has_updates(&self) -> bool {
+        !self.updates.is_empty()
+    }
+
     /// The events to store before the verdicts. Fails if a budget was missing.
     pub fn finish(self) -> Result<Vec<(Digest, Event)>, MissingBudgets> {
         if self.is_complete() {

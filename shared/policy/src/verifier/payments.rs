@@ -3,7 +3,7 @@
 use contracts::{facts::StepFacts, ids::StepId, limit::Tally};
 use domain::{
     catalogue::Catalogue,
-    execution::{EffectiveStep, Known},
+    execution::{EffectiveStep, Known, Step},
 };
 
 use crate::{facts, flow};
@@ -11,6 +11,11 @@ use crate::{facts, flow};
 /// The sum of all payments besides the current one of the step `id`, including those of earlier runs. Returns
 /// `None` if the plan's facts give the same sum.
 pub(super) fn besides(known: &Known, id: &StepId, catalogue: &Catalogue) -> Option<Tally> {
+    let planned = &known.judged()?.verdict.facts;
+    let is_late = |step: &StepFacts| step.moves_money() && !step.inputs_known;
+    if !planned.steps.values().any(is_late) && known.steps()?.values().all(Step::runs_as_planned) {
+        return None;
+    }
     let mut sum = Tally::default();
     for step in known.effective_steps() {
         if step.planned.undoes.is_some()
@@ -30,7 +35,7 @@ pub(super) fn besides(known: &Known, id: &StepId, catalogue: &Catalogue) -> Opti
             .chain(current)
             .fold(sum, |sum, more| sum.plus(&more));
     }
-    (sum != flow::planned_besides(&known.judged()?.verdict.facts, id)).then_some(sum)
+    (sum != flow::planned_besides(planned, id)).then_some(sum)
 }
 
 fn share(known: &Known, step: EffectiveStep<'_>, catalogue: &Catalogue) -> Tally {

@@ -207,3 +207,20 @@ fn a_total_of_an_earlier_release_is_imported_once_and_again_if_it_grows() {
     ];
     assert_eq!(results, [(true, 2), (false, 2), (true, 3), (true, 4)]);
 }
+
+#[tokio::test]
+async fn a_list_that_needs_approval_is_added_up_before_anyone_is_asked() {
+    let policies = format!(
+        r#"{}
+@id("most") forbid (principal, action, resource == SkillAction::"shop/charge")
+unless {{ context has limits.daily.amount && context.limits.daily.amount.minor <= 1000 }};"#,
+        crate::shop::CHARGES_APPROVED
+    );
+    let limits = json!({ "daily": { "of": ["shop/charge"], "per": "day" } });
+    for (items, status) in [(2, "blocked"), (3, "rejected")] {
+        let steps = json!([{ "id": "pay", "uses": "shop/charge", "forEach": vec![0; items], "with": eur(400) }]);
+        let shop = Shop::open(&policies, limits.clone(), steps, completing(&[])).await;
+        assert_eq!(shop.statuses(&[]).await, status);
+        shop.assert_replays().await;
+    }
+}

@@ -235,7 +235,7 @@ async fn each_customer_has_a_count_of_its_own() {
         _ => None,
     });
     expect![
-        "a customer gets at most three coupons a month; 4th `coupon` for customer “ann” in 2030-06"
+        "a customer gets at most three coupons a month; budget `coupons` for customer “ann” in 2030-06 would reach 4 steps"
     ]
     .assert_eq(&rejected.unwrap());
     is_replayed(&world).await;
@@ -389,7 +389,7 @@ async fn steps_that_never_start_release_their_budget() {
         let too_many = coupons(most as usize + 1, true);
         assert_eq!(status_of(&mut world, 1, too_many).await, Status::Failed);
         let (_, next) = asked(&mut world, 2, coupon(&json!("ann"))).await;
-        assert!(next.contains("1st `coupon`"), "{next}");
+        assert!(next.contains("would reach 1 step"), "{next}");
         is_replayed(&world).await;
     }
 }
@@ -401,15 +401,15 @@ async fn a_retry_reserves_a_released_budget_again_and_a_sent_call_keeps_its_shar
         (
             true,
             [
-                "2nd `refund` of `ada` on 2030-06-01, 110.00",
-                "3rd `refund` of `ada` on 2030-06-01, 310.00",
+                "would reach 2 steps and 110.00",
+                "would reach 3 steps and 310.00",
             ],
         ),
         (
             false,
             [
-                "3rd `refund` of `ada` on 2030-06-01, 310.00",
-                "2nd `refund` of `ada` on 2030-06-01, 300.00",
+                "would reach 3 steps and 310.00",
+                "would reach 2 steps and 300.00",
             ],
         ),
     ] {

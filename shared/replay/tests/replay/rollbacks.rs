@@ -177,3 +177,72 @@ async fn the_refund_of_a_corrected_charge_shows_the_correction() {
     assert_eq!(shop.statuses(&["pay"]).await, "failed compensated");
     shop.assert_replays().await;
 }
+
+#[tokio::test]
+async fn a_cancellation_during_a_rollback_keeps_the_plan_from_resuming() {
+    let mut shop = in_doubt().await;
+    let check = domain::execution::intake::check_stays_stopped;
+    assert_eq!(check(&shop.known().await), Err(Rejection::MayResume));
+    shop.cancel().await.unwrap();
+    assert_eq!(check(&shop.known().await), Ok(()));
+    shop.resolve("pay", Resolution::Done, "olga").await.unwrap();
+    shop.approve("book-undo", "grace").await.unwrap();
+    assert_eq!(
+        shop.statuses(&["book", "pay"]).await,
+        "failed compensated completed"
+    );
+    assert_eq!(shop.record().await.failure.unwrap().code, "CANCELLED");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_manual_reversal_withdraws_the_approval_request_of_its_compensation() {
+    let mut shop = in_doubt().await;
+    shop.resolve("book-undo", Resolution::Done, "olga")
+        .await
+        .unwrap();
+    assert_eq!(shop.statuses(&["book"]).await, "failed compensated");
+    assert_eq!(shop.step("book-undo").await.attempts, 0);
+    shop.resolve("pay", Resolution::Done, "olga").await.unwrap();
+    assert_eq!(shop.statuses(&["book"]).await, "failed compensated");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_compensation_that_did_not_happen_can_be_done_manually_afterwards() {
+    let steps = json!([
+        booking(),
+        { "id": "pay", "uses": "shop/charge", "needs": ["book"], "with": eur(4200), "compensate": { "uses": "shop/refund", "with": eur(4200) } },
+        { "id": "ship", "uses": "shop/note", "needs": ["pay"], "with": {} },
+    ]);
+    let worker = completing(&["book", "book-undo", "pay"])
+        .fails("ship", "GONE", false)
+        .times_out("pay-undo");
+    let mut shop = Shop::open(OPEN, json!({}), steps, worker).await;
+    for resolution in [Resolution::NotDone, Resolution::Done] {
+        shop.resolve("pay-undo", resolution, "olga").await.unwrap();
+    }
+    assert_eq!(
+        shop.statuses(&["book", "pay"]).await,
+        "failed compensated compensated"
+    );
+    assert_eq!(shop.step("pay-undo").await.attempts, 1);
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn advice_on_an_incomplete_rollback_refers_only_to_its_compensations() {
+    let shop = failing(completing(&["book"]).fails("book-undo", "DOWN", false)).await;
+    let explanation = domain::record::explained::of(&shop.record().await);
+    let advice = explanation.iter().filter(|it| !it.operations.is_empty());
+    let advice: Vec<_> = advice
+        .map(|it| (it.step_id.as_ref().unwrap().as_str(), it.text.as_str()))
+        .collect();
+    assert_eq!(
+        advice,
+        [(
+            "book-undo",
+            "Step `book-undo` did not reverse `book`: DOWN."
+        )]
+    );
+}

@@ -138,6 +138,13 @@ impl Shop {
         self.rest().await;
     }
 
+    pub async fn cancel(&mut self) -> Result<(), Rejection> {
+        self.request(|known, now| intake::cancel(known, &user("olga"), None, now))
+            .await?;
+        self.rest().await;
+        Ok(())
+    }
+
     pub async fn correct(&mut self, id: &str, by: &str, inputs: Value) {
         let (ballot, catalogue) = (self.ballot(id, by).await, self.world.catalogue());
         let correct =

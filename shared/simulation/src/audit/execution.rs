@@ -281,7 +281,10 @@ impl Execution {
                 | Event::StepFailed(_)
                 | Event::ExecutionFailed(_)
         );
-        if stops && !ends {
+        // A cancellation keeps a stopping execution from resuming.
+        let withdraws = matches!(event, Event::CancelRequested(_))
+            && self.stop.is_some_and(FailureCode::may_retry);
+        if stops && !ends && !withdraws {
             self.undoes(recorded)?;
         }
         let goes_on = matches!(

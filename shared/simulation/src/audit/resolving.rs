@@ -41,10 +41,12 @@ impl Execution {
         })?;
         let step = self.step(id)?;
         let state = step.state;
+        let is_reversed = is_compensation && event.resolution == Resolution::Done;
         let is_open = state == State::Failed
+            || (is_reversed && step.open_block().is_some())
             || (is_compensation && state == State::Skipped)
             || (state == State::Waiting && step.attempts.values().any(Attempt::is_unknown));
-        let is_first = step.resolved_after.insert(event.run_id.number);
+        let is_first = step.resolved_after.insert(event.run_id.number) || is_reversed;
         ensure(is_open && is_first, Rule::ResolvedUnpermitted, || {
             format!("step `{id}` was resolved at {state:?}, for the first time: {is_first}")
         })?;
@@ -71,7 +73,7 @@ impl Execution {
         let is_intact = |it: &Step| {
             it.state != State::Failed
                 && !it.is_undone
-                && (it.undoes.is_none() || it.attempts.is_empty())
+                && (it.undoes.is_none() || (it.attempts.is_empty() && it.state != State::Completed))
         };
         let has_stopped = self.is_open() && self.stop == Some(FailureCode::StepFailed);
         if was_done && has_stopped && self.steps.values().all(is_intact) {

@@ -51,6 +51,10 @@ pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
             step.report = None;
             step.failure = None;
             step.awaits_worker_since = None;
+            step.block = step
+                .block
+                .take()
+                .filter(|it| step.undoes.is_none() || it.is_passed());
             let reason = Some(event.reason.as_str());
             let influence =
                 Influence::new(ChangeKind::Output, id, &event.by, event.resolved_at, reason);

@@ -316,9 +316,8 @@ pub fn cancel(known: &Known, by: &Actor, reason: Option<&str>, now: Timestamp) -
     if known.ends_by(FailureCode::Cancelled).is_some() {
         return Ok(Vec::new());
     }
-    // An execution that stops for another reason is not cancelled, because its run may be retried
-    // afterwards. A cancel is accepted however long the history is.
-    if known.is_ended() || known.stop.is_some() {
+    // A cancellation is accepted however long the history is.
+    if known.is_ended() || (known.stop.is_some() && !known.may_cancel_stopping(known.rules)) {
         return Err(Rejection::Ended(known.status()));
     }
     Ok(vec![

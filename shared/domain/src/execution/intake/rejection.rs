@@ -86,6 +86,10 @@ pub enum Rejection {
          rollback has ended"
     )]
     RollingBack(StepId),
+    #[error(
+        "the execution is still stopping: to keep it from resuming, cancel it and then resolve the step"
+    )]
+    MayResume,
     #[error("the compensation of step `{0}` is running: wait until it has ended")]
     BeingCompensated(StepId),
     #[error(
@@ -181,7 +185,10 @@ impl Rejection {
             Self::RunEnded(_) => "RUN_ENDED",
             Self::NotRunning(_) => "NOT_RUNNING",
             Self::NotPaused(_) => "NOT_PAUSED",
-            Self::NotFailed(_) | Self::RollingBack(_) | Self::BeingCompensated(_) => "NOT_FAILED",
+            Self::NotFailed(_)
+            | Self::MayResume
+            | Self::RollingBack(_)
+            | Self::BeingCompensated(_) => "NOT_FAILED",
             Self::RetryNotPermitted(_) | Self::Undone(_) | Self::Collected => "RETRY_NOT_PERMITTED",
             Self::MayHaveBeenDone(_) | Self::WasDone(_) => "MAY_HAVE_BEEN_DONE",
             Self::NothingToResolve(_) => "NOTHING_TO_RESOLVE",

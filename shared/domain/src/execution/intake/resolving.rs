@@ -117,8 +117,11 @@ impl Known {
         }
         let step = run.steps.get(id).ok_or_else(nothing)?;
         let is_unknown = !step.doubts.is_empty();
-        let is_failed_compensation =
-            rules.finish_rollbacks() && step.is_given_up() && run.is_unfinished_compensation(id);
+        let is_unfinished = rules.finish_rollbacks() && run.is_unfinished_compensation(id);
+        let is_reversed_manually = is_unfinished
+            && resolution == Resolution::Done
+            && (step.is_given_up() || step.open_block().is_some());
+        let is_failed_compensation = is_reversed_manually || (is_unfinished && step.is_given_up());
         if !self.is_ended() {
             let next = run
                 .compensating
@@ -145,8 +148,18 @@ impl Known {
         }
         let is_open = is_failed_compensation || step.may_be_resolved();
         let is_first = step.resolved_after(run.id(self.id)).is_none();
-        (is_open && is_first).then_some(run).ok_or_else(nothing)
+        (is_open && (is_first || is_reversed_manually))
+            .then_some(run)
+            .ok_or_else(nothing)
     }
+}
+
+/// Checks that a resolution alone cannot resume the plan. It can during a rollback, until the execution is cancelled.
+pub fn check_stays_stopped(known: &Known) -> Result<(), Rejection> {
+    if known.may_cancel_stopping(known.rules) {
+        return Err(Rejection::MayResume);
+    }
+    Ok(())
 }
 
 /// Returns whether an output is empty and no other step can read it. An operator then need not invent one.
@@ -226,6 +239,15 @@ fn resolved(known: &Known, run: &Run, answer: &Answer, now: Timestamp) -> Event 
 fn earlier<'a>(known: &'a Known, answer: &Answer) -> Option<&'a StepResolved> {
     let state = known.steps()?.get(&answer.step)?;
     let earlier = state.resolved.as_deref()?;
+    // A compensation that did not happen can still be done manually afterwards.
+    let is_done_since = known.rules.finish_rollbacks()
+        && state.undoes.is_some()
+        && earlier.resolution != Resolution::Done
+        && answer.resolution == Resolution::Done
+        && answer.run.is_none_or(|run| Some(run) == known.run_id());
+    if is_done_since {
+        return None;
+    }
     let is_it = if let Some(run) = answer.run {
         earlier.run_id == run
     } else {

@@ -197,7 +197,13 @@ fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict)
         return "the step required approval before it was corrected or retried".to_owned();
     }
     if !verdict.reasons.is_empty() {
-        return verdict.reasons.join("; ");
+        let judgement = state.judgement.as_ref();
+        let note = if judgement.is_some_and(|it| !it.event.facts.limits.is_empty()) {
+            "; totals are as of this request, exclude other pending approvals, and are checked again after approval"
+        } else {
+            ""
+        };
+        return format!("{}{note}", verdict.reasons.join("; "));
     }
     if run.doubt_about_undone(step).is_some() {
         "an approver decides whether to compensate".to_owned()
