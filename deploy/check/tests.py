@@ -36,7 +36,8 @@ def listed() -> Counter[tuple[Path, str]]:
         artifact = json.loads(line)
         if artifact.get("executable") and artifact["profile"]["test"]:
             package = Path(artifact["manifest_path"]).parent
-            for test in re.findall(r"^(.+): test$", output(artifact["executable"], "--list", cwd=package), re.MULTILINE):
+            names = output(artifact["executable"], "--list", cwd=package)
+            for test in re.findall(r"^(.+): test$", names, re.MULTILINE):
                 found[package, test.rsplit("::", 1)[-1]] += 1
     return found
 

@@ -28,7 +28,7 @@ use edge::http::{
 use journal::chain;
 use journal::{
     delivery::{ACK_WAIT, Delivery, Message, Purpose, Unanswered},
-    inbox::{Refusal, sender},
+    inbox::{Refusal, is_valid_header, sender},
     jetstream::{ConnectError, ConnectOptions, Inbox},
     stored::Raw,
 };
@@ -240,15 +240,25 @@ fn is_of_missing(error: &anyhow::Error) -> bool {
 /// Removes messages that no client can read, because each delivery of one would end the connection.
 async fn take_out_unread(intake: &Intake, inbox: &Inbox) -> anyhow::Result<()> {
     for unread in inbox.unread().await? {
-        let problem = Problem::new(
-            Code::InvalidInput,
-            "its headers cannot be read: names of visible ASCII, values in UTF-8 without control \
-             characters",
-        );
-        keep(intake, inbox, unread.sequence, &unread.raw, problem).await?;
+        keep(
+            intake,
+            inbox,
+            unread.sequence,
+            &unread.raw,
+            invalid_headers(),
+        )
+        .await?;
         inbox.take_out(unread.sequence).await?;
     }
     Ok(())
+}
+
+fn invalid_headers() -> Problem {
+    Problem::new(
+        Code::InvalidInput,
+        "its headers cannot be read: names of visible ASCII, values in UTF-8 without control \
+         characters",
+    )
 }
 
 async fn keep(
@@ -353,6 +363,10 @@ impl Worker {
 
 /// A message without headers is an event in structured mode.
 fn read(raw: &Raw) -> Result<cloudevents::Event, Problem> {
+    // The client library parses some invalid headers. They must get the same result as in `take_out_unread`.
+    if !(raw.headers.iter()).all(|(name, value)| is_valid_header(name, value)) {
+        return Err(invalid_headers());
+    }
     let kind = header(raw, "content-type").map(|value| {
         let kind = value.split(';').next().unwrap_or_default();
         kind.trim().to_ascii_lowercase()

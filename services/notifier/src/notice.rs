@@ -21,7 +21,7 @@ use contracts::{
 };
 use domain::{
     execution::{Execution, Known},
-    record::{open_approvals, review::Review},
+    record::{open_approvals, record, review::Review},
 };
 use reqwest::Url;
 use serde::Serialize;
@@ -281,7 +281,11 @@ fn failure(workspace: &WorkspaceId, failed: &ExecutionFailed, known: Option<&Kno
         Some(step) => format!("An execution failed at step `{step}`: {code}"),
         None => format!("An execution failed: {code}"),
     };
-    let why = failed.error_message.as_deref().unwrap_or(code);
+    // Unlike the event, the record begins with unknown outcomes and effects that were not reversed.
+    let last = known.filter(|known| known.run_id() == failed.run_id);
+    let recorded = last.and_then(|known| record(known).failure?.message);
+    let why = recorded.as_deref().or(failed.error_message.as_deref());
+    let why = why.unwrap_or(code);
     Notice {
         requested_by: known.map(|known| known.intent.actor.id.clone()),
         execution_id: Some(failed.execution_id),

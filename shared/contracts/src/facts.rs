@@ -121,6 +121,10 @@ pub struct StepFacts {
     /// plan give the same sum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_payments: Option<Tally>,
+    /// True if the step compensates an uncertain or corrected effect, and so requires approval whatever policy
+    /// permits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub requires_approval: bool,
 }
 
 impl StepFacts {

@@ -97,9 +97,9 @@ pub fn advice(code: &str) -> &'static str {
              backup, and check which steps took effect before you submit the missing ones."
         }
         COMPENSATION_FAILED => {
-            "A run ended without reversing an effect. `execution explain` lists the compensations that are still \
-             unfinished. Retry from each one, or resolve it as done if you reversed the effect manually. Then \
-             resolve the incident, which does not close automatically."
+            "A rollback may have left an effect in place. Check the target system, and follow `execution explain`, \
+             which lists the unfinished compensations with their commands. Then resolve the incident, which does \
+             not close automatically."
         }
         "LOG_FORKED" => {
             "Two events stand in one place. Look for a broker that was restored from an old copy, or \

@@ -161,8 +161,9 @@ fn standing(known: &Known) -> Option<(Verdict, RiskTier)> {
         .map(|verdict| (verdict.verdict, verdict.tier))
         .reduce(|(verdict, tier), (other, other_tier)| (verdict.max(other), tier.max(other_tier)))
         .unwrap_or((judged.verdict.verdict, judged.verdict.risk_tier));
-    // Mode `assist` needs the approval of a person even for steps that policy would let run.
-    let assisted = mode(known) == Mode::Assist;
+    // Mode `assist` and corrections require approval even for steps that policy would allow.
+    let mut steps = known.steps().into_iter().flatten();
+    let assisted = mode(known) == Mode::Assist || steps.any(|(_, it)| it.kept_approval.is_some());
     let verdict = if assisted {
         verdict.max(Verdict::Assist)
     } else {
@@ -378,6 +379,7 @@ fn planned(known: &Known, plan_step: &PlanStep, verdict: Option<&StepVerdict>) -
         awaits_tool: None,
         completed_read: None,
         awaited_signal: None,
+        earlier_effects: None,
     }
 }
 
@@ -394,6 +396,7 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
     summary.may_resolve = resolvable.is_ok().then_some(true);
     summary.resolved = step.resolved.as_deref().map(resolved);
     summary.corrected = step.corrected.as_deref().map(corrected);
+    summary.earlier_effects = Some(step.earlier_effects.clone()).filter(|it| !it.is_empty());
     summary.inputs_digest = inputs_digest(step);
     summary.approval = review::awaited_votes(known, step).map(|block| approval(known, block));
     match &step.state {

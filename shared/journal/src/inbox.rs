@@ -47,6 +47,13 @@ pub fn sender(subject: &str) -> Option<(WorkspaceId, PrincipalId)> {
     Some((workspace.parse().ok()?, principal.parse().ok()?))
 }
 
+/// Returns whether the name is visible ASCII, and the value has no control characters besides tabs.
+pub fn is_valid_header(name: &str, value: &str) -> bool {
+    !name.is_empty()
+        && name.bytes().all(|byte| byte.is_ascii_graphic())
+        && !value.contains(|letter: char| letter.is_control() && letter != '\t')
+}
+
 /// A message of the inbox that was refused.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -220,6 +220,7 @@ fn step_facts(
         time: None,
         limits: BTreeMap::new(),
         other_payments: None,
+        requires_approval: false,
     })
 }
 

@@ -243,6 +243,9 @@ fn conclude(
         verdict = Verdict::Assist;
         reasons.push("the execution's mode is `assist`".to_owned());
     }
+    if step.requires_approval {
+        verdict = verdict.max(Verdict::Assist);
+    }
     let mut approval = None;
     if verdict == Verdict::Assist {
         match rule(engine, facts, ruling, tier) {

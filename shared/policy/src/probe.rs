@@ -160,6 +160,7 @@ fn sample(
     };
     let step = StepFacts {
         other_payments: None,
+        requires_approval: false,
         undoes: false,
         uses: pin.clone(),
         action: "probe".parse()?,

@@ -104,6 +104,8 @@ export interface ActionSummary {
   /** The name for drafts: `support.refunds/refund`. */
   uses: string;
   version: string;
+  /** The names of the inputs that policies can read. */
+  visible?: string[];
 }
 
 export interface ActionListOutput {
@@ -178,6 +180,8 @@ export interface OpenApproval {
   /** Further voters, each for a part of the time. */
   deputies?: DeputyPeriod[];
   eligible: Eligible[];
+  /** The principals who cannot approve because they wrote or changed the inputs. The requester is not listed. */
+  excluded?: string[];
   expiresAt: string;
   inputsDigest: string;
   planHash: string;
@@ -187,6 +191,47 @@ export interface OpenApproval {
   quorum: number;
   reason: string;
   votes: Vote[];
+}
+
+/** One value that a correction added, removed or replaced. A large value is truncated to a string. */
+export interface FieldChange {
+  after?: unknown;
+  before?: unknown;
+  /** A JSON Pointer into the inputs. */
+  path: string;
+}
+
+/** How somebody influenced the inputs of a step. */
+export type ChangeKind = "correction" | "output" | "signal";
+
+/** A correction of a step's inputs, or an output that somebody supplied in place of a worker. */
+export interface InputChange {
+  at: string;
+  by: string;
+  /** The values that a correction changed, 20 at most. They require the same grants as `inputs`. */
+  fields?: FieldChange[];
+  /** Set if more values changed than `fields` lists. */
+  hasMoreFields?: boolean;
+  kind: ChangeKind;
+  reason?: string;
+  /** The step that was changed: the one to approve, or one whose output it uses. */
+  stepId: string;
+}
+
+/** What somebody said about an execution. */
+export interface Comment {
+  at: string;
+  by: string;
+  text: string;
+}
+
+/** An earlier effect of a step that runs again. */
+export interface EarlierEffect {
+  amount?: Amount;
+  amountText?: string;
+  at: string;
+  /** `completed` or `may_have_been_done`. */
+  status: AlikeStatus;
 }
 
 export type RiskTier = "low" | "medium" | "blocked" | "high";
@@ -203,9 +248,22 @@ export interface ApprovalSummary {
   alike?: AlikeStep[];
   /** The money that it moves. */
   amount?: Amount;
+  /** The amount for display, such as `24.50 EUR`. Clients should not format `amount` themselves. */
+  amountText?: string;
   approval: OpenApproval;
   /** When the requester disconnected, if it has not returned. Nobody may be waiting for the result. */
   callerDisconnectedAt?: string;
+  /**
+   * Who influenced the inputs after the request, oldest first. For a compensation, this includes corrections of the
+   * step that it reverses.
+   */
+  changes?: InputChange[];
+  /** The number of all its comments. */
+  commentCount?: number;
+  /** The last five comments on the execution, oldest first. */
+  comments?: Comment[];
+  /** Effects that this step has had before, or may have had. */
+  earlierEffects?: EarlierEffect[];
   executionId: string;
   /**
    * What the action would be given, for who holds `trace.read` and `trace.payloads`, and for who asked for it.
@@ -213,7 +271,10 @@ export interface ApprovalSummary {
   inputs?: unknown;
   /** Set where texts and lists of `inputs` are cut short: `controlPlane.execution.get` has them whole. */
   inputsAreCut?: boolean;
-  /** Whether a vote of the caller would count now. */
+  /**
+   * Whether an approval of the caller would count now. A caller in `approval.excluded` can only reject or correct the
+   * step.
+   */
   mayVote: boolean;
   openedAt: string;
   riskTier: RiskTier;
@@ -484,13 +545,6 @@ export interface Actor {
   via?: string;
 }
 
-/** What somebody said about an execution. */
-export interface Comment {
-  at: string;
-  by: string;
-  text: string;
-}
-
 /** How an execution ended that did not complete. */
 export interface Failure {
   /** Of `execution.failed`, or the cause of a refused plan. */
@@ -603,6 +657,8 @@ export interface StepSummary {
   approval?: OpenApproval;
   /** Attempts made, takeovers included. */
   attempts: number;
+  /** Set while the step waits for a signal: its name. */
+  awaitedSignal?: string;
   /** Set while the step waits for a tool that is unreachable or limits the rate of calls. */
   awaitsTool?: boolean;
   /**
@@ -616,6 +672,8 @@ export interface StepSummary {
   corrected?: Corrected;
   /** The last instant for the end of the attempt under way, or the end of a step that lets time pass. */
   dueAt?: string;
+  /** The effects that the step completed before `execution.retry` ran it again, oldest first. */
+  earlierEffects?: EarlierEffect[];
   /** The time when the step was completed or skipped, or failed for good. */
   endedAt?: string;
   /**
@@ -715,6 +773,8 @@ export interface ExecutionRecord {
   /** The reason why it stops, while steps under way still end. */
   stopping?: Failure;
   text?: string;
+  /** Set if it failed and its rollback is incomplete: the compensation steps that a retry runs again. */
+  unfinishedCompensations?: string[];
   updatedAt: string;
   verdict?: Verdict;
   /** How many events it is folded from. */
@@ -946,6 +1006,8 @@ export interface ExecutionResolveInput {
   resolution: Resolution;
   /** Anyone but the caller needs the grant `act-as`. */
   resolvedBy?: string;
+  /** With `false`, the outcome is only recorded, and the failed execution stays stopped. Default: `true`. */
+  resume?: boolean;
   /** The run that failed, as the caller saw it; the last one where it is absent. */
   runId?: string;
   stepId: string;
@@ -1599,6 +1661,8 @@ export interface Deputy {
 export interface ApprovalRule {
   /** Further voters, each for a part of the time. */
   deputies?: Deputy[];
+  /** Whether an approver may approve their own correction of the step. It never applies at high risk. */
+  editAndApprove?: boolean;
   /** Any of these makes a voter eligible; never empty. */
   eligible: Eligible[];
   expiresAfterMs: number;

@@ -141,7 +141,7 @@ pub async fn retry(
         }
         Err(refused) if is_in_doubt(&refused) => {
             let hint = if input.inputs.is_some() {
-                "to change the inputs of such a step, first run `execution resolve --not-done`"
+                "repeat a completed step with `--confirm <step>`; resolve an unknown outcome before you change its inputs"
             } else {
                 "record what happened with `execution resolve`, or repeat a step with `--confirm <step>`"
             };

@@ -135,6 +135,15 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
             lines.push(String::new());
             lines.push(line);
         }
+        for step in steps {
+            for effect in step.earlier_effects.iter().flatten() {
+                lines.push(format!(
+                    "\n`{}` was repeated: {}",
+                    step.id,
+                    effect.headline()
+                ));
+            }
+        }
         for line in steps.iter().filter_map(resolved) {
             lines.push(String::new());
             lines.push(line);

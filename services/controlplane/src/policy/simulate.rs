@@ -247,9 +247,13 @@ fn ruled(screen: Screen, verdict: &StepVerdict) -> String {
         });
         let deputies = rule.deputies.iter().map(|it| plain(&it.to_string()));
         let eligible: Vec<_> = eligible.chain(deputies).collect();
-        let hours = rule.expires_after_ms / 3_600_000;
+        let within = match rule.expires_after_ms / 1000 {
+            seconds if seconds % 3600 == 0 => format!("{} h", seconds / 3600),
+            seconds if seconds % 60 == 0 => format!("{} min", seconds / 60),
+            seconds => format!("{seconds} s"),
+        };
         let votes = count(u64::from(rule.quorum), "vote");
-        format!("{votes} of {} within {hours} h", eligible.join(" or "))
+        format!("{votes} of {} within {within}", eligible.join(" or "))
     }));
     if verdict.dynamic {
         parts.push("provisional".to_owned());

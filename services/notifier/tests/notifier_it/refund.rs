@@ -93,7 +93,7 @@ async fn a_refund_is_approved_by_the_link_in_the_message() {
     let mail = office.next().await;
     assert!(mail.starts_with("RCPT TO:<lead@shop.example>"), "{mail}");
     // The text of a mail may be folded.
-    let unfolded = mail.replace("=\n", "");
+    let unfolded = mail.replace("=\n", "").replace("=3D", "=");
     assert!(
         unfolded.contains(url) && unfolded.contains("5.00 EUR"),
         "{mail}"

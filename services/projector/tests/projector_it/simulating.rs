@@ -202,7 +202,11 @@ async fn a_limit_is_tried_on_everything_that_counted() {
     }
     assert_eq!(judged, 6);
     // Once a person has agreed to the fourth, it counts.
-    let expected = [(ids[5], "6th"), (ids[4], "5th"), (ids[3], "4th")];
+    let expected = [
+        (ids[5], "6 steps"),
+        (ids[4], "5 steps"),
+        (ids[3], "4 steps"),
+    ];
     assert_eq!(changed.len(), expected.len(), "{changed:#?}");
     for (changed, (id, standing)) in changed.iter().zip(expected) {
         assert_eq!(
@@ -215,7 +219,7 @@ async fn a_limit_is_tried_on_everything_that_counted() {
             .flat_map(|step| step["now"]["reasons"].as_array().unwrap());
         let mut reasons = reasons.map(|reason| reason.as_str().unwrap());
         assert!(
-            reasons.any(|reason| reason.starts_with(standing)),
+            reasons.any(|reason| reason.contains(standing)),
             "{changed:#}"
         );
     }

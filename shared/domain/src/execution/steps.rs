@@ -218,6 +218,7 @@ fn to_start(
     let basis = permission::Basis {
         policy_version: read.policy_version,
         reclassified_at: reclassified_at.filter(|_| known.rules.inherit_raised_effects()),
+        needs_approvers: run.needs_approvers(step, known.rules),
     };
     let event = match permission::of(run, step, state, inputs_digest, basis, context.now) {
         Permission::Asked(reason) => StepProposed {

@@ -118,6 +118,11 @@ impl Run {
             .reduce(|own, other| format!("{own}; {other}"))
     }
 
+    /// Returns whether the verdict on `step` must name approvers because of [`Self::doubt_about_undone`].
+    pub(super) fn needs_approvers(&self, step: &PlanStep, rules: Rules) -> bool {
+        rules.finish_rollbacks() && self.doubt_about_undone(step).is_some()
+    }
+
     fn other_writes<'a>(
         &'a self,
         except: [&'a StepId; 2],
@@ -158,18 +163,35 @@ impl Run {
             let target = step.undoes.as_ref()?;
             let undone = self.steps.get(target)?;
             if undone.may_be_undone() && !step.is_rejected {
+                if !step.doubts.is_empty() {
+                    return Some(format!(
+                        "`{id}` has an unknown outcome and may have reversed step `{target}`: check that first"
+                    ));
+                }
                 let why = step.why_not_done().unwrap_or_else(|| "it has not run".to_owned());
                 return Some(format!("`{id}` did not reverse step `{target}`: {why}"));
             }
-            (!undone.earlier_effects.is_empty()).then(|| {
-                format!("step `{target}` also completed in an earlier run, which `{id}` cannot reverse: do that manually")
-            })
+            undone.left_by_repetition(target)
         });
         failures.collect()
     }
 }
 
 impl Step {
+    /// Describes the effects of earlier runs of the step `id`, which its compensation does not reverse.
+    pub(crate) fn left_by_repetition(&self, id: &StepId) -> Option<String> {
+        let what = if !self.earlier_effects.is_empty() {
+            "also completed in an earlier run"
+        } else if self.unknown_effects > 0 {
+            "was repeated after an unknown outcome and may have taken effect twice"
+        } else {
+            return None;
+        };
+        Some(format!(
+            "step `{id}` {what}, and its compensation reverses only one effect: check the rest manually"
+        ))
+    }
+
     /// Why the step failed or was skipped.
     pub fn why_not_done(&self) -> Option<String> {
         match &self.state {

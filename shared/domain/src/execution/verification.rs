@@ -22,6 +22,7 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
+    rules::Rules,
     state::{Execution, Judged, Known, Run, Stage},
     step::StepState,
     steps::{self, Leave},
@@ -55,6 +56,12 @@ pub struct Proposed<'a> {
 }
 
 impl Proposed<'_> {
+    /// Returns whether policy must name approvers for the step, even if it would allow it without any.
+    pub fn requires_approval(&self, rules: Rules) -> bool {
+        let step = self.run.judged.compiled.plan.step(self.step);
+        step.is_some_and(|step| self.run.needs_approvers(step, rules))
+    }
+
     /// Returns who lets the step start at once under this verdict, or `None` if it does not start yet.
     pub fn leave(&self, verdict: &StepVerdict) -> Option<Leave> {
         let step = self.run.judged.compiled.plan.step(self.step)?;

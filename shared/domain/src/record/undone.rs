@@ -41,16 +41,20 @@ pub(super) fn in_vain(known: &Known) -> Option<String> {
     let mut undoing = steps.values().filter_map(|step| {
         let id = step.undoes.as_ref()?;
         let undone = steps.get(id)?;
-        let was_done = matches!(undone.state, StepState::Completed { .. }) && !undone.undone;
+        let was_done = matches!(undone.state, StepState::Completed { .. });
+        if undone.undone {
+            return undone.left_by_repetition(id);
+        }
+        if !step.doubts.is_empty() {
+            return None;
+        }
         if was_done {
             return Some(format!(
                 "step `{id}` was done, and not undone: {}",
                 step.why_not_done()?
             ));
         }
-        let why = step
-            .why_not_done()
-            .filter(|_| !undone.doubts.is_empty() && !undone.undone)?;
+        let why = step.why_not_done().filter(|_| !undone.doubts.is_empty())?;
         Some(format!(
             "step `{id}` was not undone, and may have taken effect: {why}"
         ))

@@ -174,7 +174,7 @@ fn a_failed_run_goes_on_with_other_inputs() {
         .when(Input::Verifier)
         .when_woken(1)
         .then(["c started #2"]);
-    expect!["the inputs of step `b` cannot change, because it has completed or has an unknown outcome: use `from` to run a completed step again, or resolve an unknown outcome first"]
+    expect!["the inputs of step `b` cannot change, because it has completed or has an unknown outcome: a completed step needs `from`, and an unknown outcome must be resolved first"]
         .assert_eq(&retried(&mut failed(), &[], None, &json!({ "b": {} })).unwrap_err());
 }
 
@@ -235,7 +235,7 @@ fn a_retry_of_what_does_not_go_on_changes_nothing() {
     let mut running = submitted(submission(Some(super::kit::draft(&[step("a")])))).driven();
     assert!(retried(&mut running, &["a"], Some("a"), &json!({})).is_err());
     let mut cancelled = failed_by_people();
-    expect!["the run ended with `CANCELLED`: to try it again would go round that decision"]
+    expect!["the run ended with `CANCELLED`: a retry would bypass that decision"]
         .assert_eq(&retried(&mut cancelled, &["a"], Some("a"), &json!({})).unwrap_err());
 }
 

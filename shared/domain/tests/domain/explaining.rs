@@ -85,7 +85,7 @@ fn every_state_is_explained() {
         failed
         - Failed: It ended with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` failed with `BROKEN`: no message. Retry it: what was completed is not done again.
         failed, a may have been done
-        - Failed: It ended with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened; step `a` failed with `TIMEOUT`: no answer within the time of the step. Look where the effect would show, and say what became of the step. Then it goes on, and does not repeat what was completed.
+        - Failed: It ended with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened; step `a` failed with `TIMEOUT`: no answer within the time of the step. Check whether the step took effect, and resolve it. The plan then resumes, unless you disable that, and does not repeat completed steps.
         - InDoubt: Step `a` may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened. Check whether its effect happened, and resolve it.
         cancelled
         - Failed: It ended with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not undone: `a`. It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing.

@@ -230,14 +230,17 @@ fn a_cancel_is_taken_at_every_stage_before_the_end() {
 }
 
 #[test]
-fn a_cancel_is_refused_where_it_stops_for_another_reason() {
+fn a_cancellation_replaces_a_stop_from_which_the_plan_could_resume() {
     given(&[step("a"), step("b")])
         .driven()
         .when_failed("a")
         .then(["a failed #1: BROKEN"])
         .when(Input::Cancel("sam"))
-        .then_refused("EXECUTION_ENDED")
-        .is(Status::Stopping);
+        .then(["execution.cancel.requested"])
+        .is(Status::Stopping)
+        .when_succeeded("b")
+        .when_woken(1)
+        .then(["failed: CANCELLED"]);
 }
 
 #[test]

@@ -424,8 +424,9 @@ impl World {
                 .iter()
                 .map(|proposed| {
                     let verdict = self.judge.step(policy, proposed.step, true);
-                    let facts = proposed.planned.clone();
                     let known = self.known();
+                    let mut facts = proposed.planned.clone();
+                    facts.requires_approval = proposed.requires_approval(known.rules);
                     let counts = BTreeSet::new();
                     verification::step_judged(known, proposed, facts, verdict, counts, &basis, now)
                 })

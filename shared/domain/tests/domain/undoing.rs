@@ -218,6 +218,9 @@ fn nobody_undoes_unasked_what_may_not_have_been_done() {
         .driven()
         .when(Input::Result("a".parse().unwrap(), 1, lost))
         .when_woken(1)
+        .then(["a-undo proposed: InputsKnown"])
+        .when(Input::Verifier)
+        .when_woken(1)
         .then(["a-undo blocked"]);
     let steps = record::record(world.known()).steps.unwrap();
     let reason = &steps[1].approval.as_ref().unwrap().reason;

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     Journal as _, Unavailable,
     delivery::{ConsumerSpec, Deliveries, Purpose, name},
-    inbox::{Refusal, inbox_filter, refused_filter},
+    inbox::{Refusal, inbox_filter, is_valid_header, refused_filter},
     layout::{self, REFUSED},
     stored::Raw,
 };
@@ -306,10 +306,7 @@ fn is_readable(block: &[u8]) -> bool {
     let version = lines.next().unwrap_or_default();
     version == "NATS/1.0"
         && lines.filter(|line| !line.is_empty()).all(|line| {
-            line.split_once(':').is_some_and(|(name, value)| {
-                !name.is_empty()
-                    && name.bytes().all(|byte| byte.is_ascii_graphic())
-                    && !value.contains(is_odd)
-            }) || is_continued(line)
+            let header = line.split_once(':');
+            header.is_some_and(|(name, value)| is_valid_header(name, value)) || is_continued(line)
         })
 }

@@ -65,10 +65,10 @@ fn standing(
     step: &StepFacts,
     LimitStanding { window, tally, .. }: &LimitStanding,
 ) -> String {
-    let noun = if limit.autonomous {
-        "automatic step"
+    let condition = if limit.autonomous {
+        " if this step runs automatically"
     } else {
-        "step"
+        ""
     };
     let by = limit.by.iter().filter_map(|by| {
         let value = plain(&engine.value(by, actor, step)?);
@@ -83,9 +83,9 @@ fn standing(
     let when = when(limit.per, window);
     let sum = tally.amount.as_ref().map(money);
     let sum = sum.map_or_else(String::new, |sum| format!(" and {sum}"));
-    let steps = count(tally.count.into(), noun);
+    let steps = count(tally.count.into(), "step");
     format!(
-        "budget `{}`{by} {when} would reach {steps}{sum}",
+        "budget `{}`{by} {when} would reach {steps}{sum}{condition}",
         plain(name)
     )
 }

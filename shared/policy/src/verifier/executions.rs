@@ -9,7 +9,7 @@ use contracts::{
         planner::PlanCompiled,
         verifier::{PlanVerified, StepJudged},
     },
-    facts::{FACTS_VERSION, Facts, PlanFlow, StepVerdict},
+    facts::{FACTS_VERSION, Facts, PlanFlow, StepFacts, StepVerdict},
     ids::WorkspaceId,
     plan::{RiskTier, Verdict},
     time::Timestamp,
@@ -280,7 +280,10 @@ impl Judging<'_> {
             Ok(facts) => facts,
             Err(unresolved) => {
                 // The facts from the first verdict still describe the step.
-                let facts = proposed.planned.clone();
+                let facts = StepFacts {
+                    requires_approval: proposed.requires_approval(known.rules),
+                    ..proposed.planned.clone()
+                };
                 let verdict = blocked(unresolved.to_string());
                 let counts = BTreeSet::new();
                 return Some(verification::step_judged(
@@ -306,6 +309,7 @@ impl Judging<'_> {
         if known.rules.sum_current_amounts() && !facts.undoes {
             facts.other_payments = payments::besides(known, proposed.step, catalogue);
         }
+        facts.requires_approval = proposed.requires_approval(known.rules);
         let verdict = judge::judge_step(
             engine.as_deref(),
             &judged.verdict.facts,

@@ -75,24 +75,24 @@ fn the_examples_of_the_page_do_what_it_says() {
         autonomous medium
           coupon: autonomous low (dynamic) by low-risk-writes-run-by-themselves
             a write of low risk stays inside and can be undone
-            3rd `add` in 2026-03, 0.00 EUR together
+            budget `coupons` in 2026-03 would reach 3 steps and 0.00 EUR
           refund: autonomous medium (dynamic) by money-needs-a-human, refunds-of-500-a-day-run-by-themselves
             moving money needs a human's approval
             policy `refunds-of-500-a-day-run-by-themselves` permits it
-            2nd `refund` by itself of `sam` on 2026-03, 500.00 EUR together
+            budget `refunds` of `sam` on 2026-03 would reach 2 steps and 500.00 EUR if this step runs automatically
         blocked medium
           coupon: blocked low (dynamic) by three-coupons-a-month
             a customer gets at most three coupons a month
-            4th `add` in 2026-03, 0.00 EUR together
+            budget `coupons` in 2026-03 would reach 4 steps and 0.00 EUR
           refund: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by money-needs-a-human
             moving money needs a human's approval
-            2nd `refund` by itself of `sam` on 2026-03, 500.01 EUR together
+            budget `refunds` of `sam` on 2026-03 would reach 2 steps and 500.01 EUR if this step runs automatically
         assist medium, requires approval
           coupon: autonomous low (dynamic) by low-risk-writes-run-by-themselves
             a write of low risk stays inside and can be undone
-            3rd `add` in 2026-03, 0.00 EUR together
+            budget `coupons` in 2026-03 would reach 3 steps and 0.00 EUR
           refund: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by money-needs-a-human
             moving money needs a human's approval
-            2nd `refund` by itself of `sam` on 2026-03, 90.00 EUR together
+            budget `refunds` of `sam` on 2026-03 would reach 2 steps and 90.00 EUR if this step runs automatically
     "#]].assert_eq(&verdicts.concat());
 }

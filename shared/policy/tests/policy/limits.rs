@@ -263,15 +263,15 @@ fn little_a_day_runs_by_itself() {
         &a_day(),
         &standings,
         expect![[r#"
-        assist medium, requires approval
-          a: autonomous medium (dynamic) by little-a-day, person
-            policy `little-a-day` permits it
-            policy `person` permits it
-            3rd `refund` of `sam` on 2026-03-02, 500.00 EUR together
-          b: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by person
-            policy `person` permits it
-            4th `refund` of `sam` on 2026-03-02, 500.01 EUR together
-    "#]],
+            assist medium, requires approval
+              a: autonomous medium (dynamic) by little-a-day, person
+                policy `little-a-day` permits it
+                policy `person` permits it
+                budget `refunds` of `sam` on 2026-03-02 would reach 3 steps and 500.00 EUR
+              b: assist medium [1 of grant:execution.approve in 24 h] (dynamic) by person
+                policy `person` permits it
+                budget `refunds` of `sam` on 2026-03-02 would reach 4 steps and 500.01 EUR
+        "#]],
     );
 }
 
@@ -289,15 +289,15 @@ fn what_cannot_be_told_is_not_little() {
         &a_day(),
         &standings,
         expect![[r#"
-        assist high, requires approval
-          a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by person
-            policy `person` permits it
-            the limit `refunds` cannot be told: an amount could not be read, or there are several currencies
-          b: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by person
-            policy `person` permits it
-            2nd `refund` of `sam` on 2026-03-02
-            the limit `refunds` cannot be told: an amount could not be read, or there are several currencies
-    "#]],
+            assist high, requires approval
+              a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by person
+                policy `person` permits it
+                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies
+              b: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by person
+                policy `person` permits it
+                budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
+                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies
+        "#]],
     );
     let nobody = r#"
 @id("all") permit (principal, action, resource);
@@ -311,10 +311,10 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
             blocked high
               a: blocked high (dynamic) by all
                 policy `all` permits it
-                the limit `refunds` cannot be told, and policy `enough` judges by it: an amount could not be read, or there are several currencies
+                the total of budget `refunds` is unknown, and policy `enough` depends on it: an amount could not be read, or there are several currencies
               b: autonomous medium (dynamic) by all
                 policy `all` permits it
-                2nd `refund` of `sam` on 2026-03-02
+                budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
         "#]],
     );
     // The limit forbids only running by itself.
@@ -330,11 +330,11 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by all
                 policy `all` permits it
-                the limit `refunds` cannot be told: an amount could not be read, or there are several currencies
+                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies
                 high risk never runs without a human's approval: a limit that policies on it read cannot be told
               b: autonomous medium (dynamic) by all
                 policy `all` permits it
-                2nd `refund` of `sam` on 2026-03-02
+                budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
         "#]],
     );
 }

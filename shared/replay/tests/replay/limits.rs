@@ -160,23 +160,23 @@ async fn what_nobody_approved_does_not_count() {
     all.push(asked(&mut world, 6, refund(50_000)).await.1);
     check(
         &all,
-        &expect![[r"
-        completed
-          autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; 1st `refund` of `ada` on 2030-06-01, 200.00 EUR together
-        completed
-          autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; 2nd `refund` of `ada` on 2030-06-01, 450.00 EUR together
-        blocked
-          assist: policy `a-person-decides` permits it; 3rd `refund` of `ada` on 2030-06-01, 10450.00 EUR together
-        completed
-          autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; 3rd `refund` of `ada` on 2030-06-01, 500.00 EUR together
-        blocked
-          assist: policy `a-person-decides` permits it; 4th `refund` of `ada` on 2030-06-01, 501.00 EUR together
-        completed
-          assist: policy `a-person-decides` permits it; 4th `refund` of `ada` on 2030-06-01, 501.00 EUR together
-          assist, and counts: policy `a-person-decides` permits it; 4th `refund` of `ada` on 2030-06-01, 501.00 EUR together
-        completed
-          autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; 1st `refund` of `ada` on 2030-06-02, 500.00 EUR together
-    "]],
+        &expect![[r#"
+            completed
+              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 200.00 EUR
+            completed
+              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 2 steps and 450.00 EUR
+            blocked
+              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 3 steps and 10450.00 EUR
+            completed
+              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 3 steps and 500.00 EUR
+            blocked
+              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
+            completed
+              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
+              assist, and counts: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
+            completed
+              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-02 would reach 1 step and 500.00 EUR
+        "#]],
     );
     is_replayed(&world).await;
 }
@@ -192,13 +192,13 @@ async fn what_people_approve_leaves_an_autonomous_limit_as_it_is() {
     let small = asked(&mut world, 2, refund(50_000)).await.1;
     check(
         &[large, small],
-        &expect![[r"
-        completed
-          assist: policy `a-person-decides` permits it; 1st `refund` by itself of `ada` on 2030-06-01, 10000.00 EUR together
-          assist: policy `a-person-decides` permits it; 1st `refund` by itself of `ada` on 2030-06-01, 10000.00 EUR together
-        completed
-          autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; 1st `refund` by itself of `ada` on 2030-06-01, 500.00 EUR together
-    "]],
+        &expect![[r#"
+            completed
+              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
+              assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
+            completed
+              autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 500.00 EUR if this step runs automatically
+        "#]],
     );
     is_replayed(&world).await;
 }
@@ -216,18 +216,18 @@ async fn each_customer_has_a_count_of_its_own() {
     all.push(asked(&mut world, 9, coupon(&json!(["ann"]))).await.1);
     check(
         &all,
-        &expect![[r"
-        completed
-          autonomous, and counts: policy `coupons` permits it; 1st `coupon` for customer “ann” in 2030-06
-        completed
-          autonomous, and counts: policy `coupons` permits it; 2nd `coupon` for customer “ann” in 2030-06
-        completed
-          autonomous, and counts: policy `coupons` permits it; 1st `coupon` for customer “bob” in 2030-06
-        completed
-          autonomous, and counts: policy `coupons` permits it; 3rd `coupon` for customer “ann” in 2030-06
-        rejected
-        rejected
-    "]],
+        &expect![[r#"
+            completed
+              autonomous, and counts: policy `coupons` permits it; budget `coupons` for customer “ann” in 2030-06 would reach 1 step
+            completed
+              autonomous, and counts: policy `coupons` permits it; budget `coupons` for customer “ann” in 2030-06 would reach 2 steps
+            completed
+              autonomous, and counts: policy `coupons` permits it; budget `coupons` for customer “bob” in 2030-06 would reach 1 step
+            completed
+              autonomous, and counts: policy `coupons` permits it; budget `coupons` for customer “ann” in 2030-06 would reach 3 steps
+            rejected
+            rejected
+        "#]],
     );
     let last = history(&world, crate::world::execution(5)).await;
     let rejected = last.iter().find_map(|recorded| match &recorded.event {
@@ -294,11 +294,11 @@ async fn an_assisted_run_takes_nothing_by_itself() {
     world.rest(id, worker()).await;
     check(
         &[approve(&mut world, id).await],
-        &expect![[r"
-        completed
-          assist: policy `a-person-decides` permits it; policy `little-a-day` permits it; 1st `refund` by itself of `ada` on 2030-06-01, 1.00 EUR together; the execution's mode is `assist`
-          assist: policy `a-person-decides` permits it; policy `little-a-day` permits it; 1st `refund` by itself of `ada` on 2030-06-01, 1.00 EUR together; the execution's mode is `assist`
-    "]],
+        &expect![[r#"
+            completed
+              assist: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically; the execution's mode is `assist`
+              assist: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically; the execution's mode is `assist`
+        "#]],
     );
     is_replayed(&world).await;
 }
@@ -456,7 +456,10 @@ async fn spellings_of_a_key_share_a_total_unless_keys_are_exact() {
         let mut world = world(&policies, &limits).await;
         for (number, (customer, count)) in (1..).zip(spellings.into_iter().zip(counts)) {
             let (_, told) = asked(&mut world, number, coupon(&json!(customer))).await;
-            assert!(told.contains(&format!("; {count}")), "{number}: {told}");
+            assert!(
+                told.contains(&format!("reach {count} step")),
+                "{number}: {told}"
+            );
         }
         is_replayed(&world).await;
     }

@@ -246,3 +246,89 @@ async fn advice_on_an_incomplete_rollback_refers_only_to_its_compensations() {
         )]
     );
 }
+
+/// A payment with a refund, followed by a step that fails.
+fn refundable() -> Value {
+    json!([
+        { "id": "pay", "uses": "shop/charge", "with": eur(4200), "compensate": { "uses": "shop/refund", "with": eur(4200) } },
+        { "id": "ship", "uses": "shop/note", "needs": ["pay"], "with": {} },
+    ])
+}
+
+fn paying_slowly() -> Worker {
+    let worker = completing(&["pay-undo"]).fails("ship", "GONE", false);
+    worker.times_out("pay")
+}
+
+#[tokio::test]
+async fn policy_names_the_approvers_of_a_compensation_that_it_would_allow() {
+    let policy = r#"@id("all") @approvers("principal:grace, principal:heidi") @quorum("2")
+        permit (principal, action, resource);"#;
+    let mut shop = Shop::open(policy, json!({}), refundable(), paying_slowly()).await;
+    assert!(matches!(
+        shop.approve("pay-undo", "ivan").await,
+        Err(Rejection::NotEligible(_))
+    ));
+    shop.approve("pay-undo", "grace").await.unwrap();
+    assert_eq!(shop.statuses(&["pay-undo"]).await, "stopping blocked");
+    shop.approve("pay-undo", "heidi").await.unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "failed compensated");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_rejected_compensation_requires_approval_after_the_plan_has_resumed() {
+    let mut shop = Shop::open(OPEN, json!({}), refundable(), paying_slowly()).await;
+    shop.reject("pay-undo", "grace").await;
+    shop.resolve("pay", Resolution::Done, "olga").await.unwrap();
+    assert_eq!(
+        shop.statuses(&["ship", "pay-undo"]).await,
+        "stopping failed blocked"
+    );
+    assert_eq!(shop.record().await.requires_approval, Some(true));
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_manual_reversal_replaces_a_compensation_that_is_not_due_yet() {
+    let steps = json!([
+        booking(),
+        { "id": "pay", "uses": "shop/charge", "needs": ["book"], "with": eur(4200), "compensate": { "uses": "shop/refund", "with": eur(4200) } },
+    ]);
+    let worker = completing(&["book", "book-undo"]).times_out("pay");
+    let mut shop = Shop::open(OPEN, json!({}), steps, worker).await;
+    for (step, resolution) in [
+        ("book-undo", Resolution::Done),
+        ("pay", Resolution::NotDone),
+    ] {
+        shop.resolve(step, resolution, "olga").await.unwrap();
+    }
+    assert_eq!(shop.statuses(&["book"]).await, "failed compensated");
+    assert_eq!(shop.step("book-undo").await.attempts, 0);
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn one_refund_of_a_repeated_payment_is_reported_as_incomplete() {
+    let mut shop = Shop::open(OPEN, json!({}), refundable(), paying_slowly()).await;
+    shop.reject("pay-undo", "grace").await;
+    shop.worker = completing(&["pay", "pay-undo"]).fails("ship", "GONE", false);
+    shop.retry(Some("pay"), json!({})).await.unwrap();
+    shop.approve("pay-undo", "grace").await.unwrap();
+    let message = shop.record().await.failure.unwrap().message.unwrap();
+    for report in [&incidents(&shop).await[0], &message] {
+        assert!(report.contains("may have taken effect twice"), "{report}");
+    }
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_refund_with_an_unknown_outcome_is_never_reported_as_missing() {
+    let worker = completing(&["pay"]).fails("ship", "GONE", false);
+    let shop = Shop::open(OPEN, json!({}), refundable(), worker.times_out("pay-undo")).await;
+    assert!(incidents(&shop).await[0].contains("may have reversed"));
+    for item in domain::record::explained::of(&shop.record().await) {
+        assert!(!item.text.contains("not undone"), "{}", item.text);
+        assert!(!item.text.contains("did not reverse"), "{}", item.text);
+    }
+}

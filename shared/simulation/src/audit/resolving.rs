@@ -43,7 +43,7 @@ impl Execution {
         let state = step.state;
         let is_reversed = is_compensation && event.resolution == Resolution::Done;
         let is_open = state == State::Failed
-            || (is_reversed && step.open_block().is_some())
+            || (is_reversed && state == State::Waiting)
             || (is_compensation && state == State::Skipped)
             || (state == State::Waiting && step.attempts.values().any(Attempt::is_unknown));
         let is_first = step.resolved_after.insert(event.run_id.number) || is_reversed;

@@ -237,6 +237,8 @@ impl Step {
         if self.is_done() && self.undoes.is_none() {
             return;
         }
+        let was_denied = self.block.as_ref().is_some_and(|it| !it.is_passed());
+        self.keeps_approval |= was_denied && self.state == State::Skipped;
         if is_confirmed {
             self.doubts.clear();
             self.block = None;

@@ -130,6 +130,8 @@ class ActionSummary(TypedDict):
     # The name for drafts: `support.refunds/refund`.
     uses: str
     version: str
+    # The names of the inputs that policies can read.
+    visible: NotRequired[list[str]]
 
 
 class ActionListOutput(TypedDict):
@@ -210,6 +212,8 @@ class OpenApproval(TypedDict):
     # Further voters, each for a part of the time.
     deputies: NotRequired[list[DeputyPeriod]]
     eligible: list[Eligible]
+    # The principals who cannot approve because they wrote or changed the inputs. The requester is not listed.
+    excluded: NotRequired[list[str]]
     expiresAt: str
     inputsDigest: str
     planHash: str
@@ -219,6 +223,51 @@ class OpenApproval(TypedDict):
     quorum: int
     reason: str
     votes: list[Vote]
+
+
+class FieldChange(TypedDict):
+    """One value that a correction added, removed or replaced. A large value is truncated to a string."""
+
+    after: NotRequired[Any]
+    before: NotRequired[Any]
+    # A JSON Pointer into the inputs.
+    path: str
+
+# How somebody influenced the inputs of a step.
+ChangeKind = Literal["correction", "output", "signal"]
+
+
+class InputChange(TypedDict):
+    """A correction of a step's inputs, or an output that somebody supplied in place of a worker."""
+
+    at: str
+    by: str
+    # The values that a correction changed, 20 at most. They require the same grants as `inputs`.
+    fields: NotRequired[list[FieldChange]]
+    # Set if more values changed than `fields` lists.
+    hasMoreFields: NotRequired[bool]
+    kind: ChangeKind
+    reason: NotRequired[str]
+    # The step that was changed: the one to approve, or one whose output it uses.
+    stepId: str
+
+
+class Comment(TypedDict):
+    """What somebody said about an execution."""
+
+    at: str
+    by: str
+    text: str
+
+
+class EarlierEffect(TypedDict):
+    """An earlier effect of a step that runs again."""
+
+    amount: NotRequired[Amount]
+    amountText: NotRequired[str]
+    at: str
+    # `completed` or `may_have_been_done`.
+    status: AlikeStatus
 
 RiskTier = Literal["low", "medium", "blocked", "high"]
 
@@ -234,15 +283,27 @@ class ApprovalSummary(TypedDict):
     alike: NotRequired[list[AlikeStep]]
     # The money that it moves.
     amount: NotRequired[Amount]
+    # The amount for display, such as `24.50 EUR`. Clients should not format `amount` themselves.
+    amountText: NotRequired[str]
     approval: OpenApproval
     # When the requester disconnected, if it has not returned. Nobody may be waiting for the result.
     callerDisconnectedAt: NotRequired[str]
+    # Who influenced the inputs after the request, oldest first. For a compensation, this includes corrections of the
+    # step that it reverses.
+    changes: NotRequired[list[InputChange]]
+    # The number of all its comments.
+    commentCount: NotRequired[int]
+    # The last five comments on the execution, oldest first.
+    comments: NotRequired[list[Comment]]
+    # Effects that this step has had before, or may have had.
+    earlierEffects: NotRequired[list[EarlierEffect]]
     executionId: str
     # What the action would be given, for who holds `trace.read` and `trace.payloads`, and for who asked for it.
     inputs: NotRequired[Any]
     # Set where texts and lists of `inputs` are cut short: `controlPlane.execution.get` has them whole.
     inputsAreCut: NotRequired[bool]
-    # Whether a vote of the caller would count now.
+    # Whether an approval of the caller would count now. A caller in `approval.excluded` can only reject or correct the
+    # step.
     mayVote: bool
     openedAt: str
     riskTier: RiskTier
@@ -508,14 +569,6 @@ class Actor(TypedDict):
     via: NotRequired[str]
 
 
-class Comment(TypedDict):
-    """What somebody said about an execution."""
-
-    at: str
-    by: str
-    text: str
-
-
 class Failure(TypedDict):
     """How an execution ended that did not complete."""
 
@@ -639,6 +692,8 @@ class StepSummary(TypedDict):
     approval: NotRequired[OpenApproval]
     # Attempts made, takeovers included.
     attempts: int
+    # Set while the step waits for a signal: its name.
+    awaitedSignal: NotRequired[str]
     # Set while the step waits for a tool that is unreachable or limits the rate of calls.
     awaitsTool: NotRequired[bool]
     # The time since which the step waits for votes, or last did. This member and the next ones describe the run under
@@ -650,6 +705,8 @@ class StepSummary(TypedDict):
     corrected: NotRequired[Corrected]
     # The last instant for the end of the attempt under way, or the end of a step that lets time pass.
     dueAt: NotRequired[str]
+    # The effects that the step completed before `execution.retry` ran it again, oldest first.
+    earlierEffects: NotRequired[list[EarlierEffect]]
     # The time when the step was completed or skipped, or failed for good.
     endedAt: NotRequired[str]
     # Of its last attempt that failed, also while it waits for the next one; `NO_WORKER` while it waits for a worker.
@@ -743,6 +800,8 @@ class ExecutionRecord(TypedDict):
     # The reason why it stops, while steps under way still end.
     stopping: NotRequired[Failure]
     text: NotRequired[str]
+    # Set if it failed and its rollback is incomplete: the compensation steps that a retry runs again.
+    unfinishedCompensations: NotRequired[list[str]]
     updatedAt: str
     verdict: NotRequired[Verdict]
     # How many events it is folded from.
@@ -962,6 +1021,8 @@ class ExecutionResolveInput(TypedDict):
     resolution: Resolution
     # Anyone but the caller needs the grant `act-as`.
     resolvedBy: NotRequired[str]
+    # With `false`, the outcome is only recorded, and the failed execution stays stopped. Default: `true`.
+    resume: NotRequired[bool]
     # The run that failed, as the caller saw it; the last one where it is absent.
     runId: NotRequired[str]
     stepId: str
@@ -1574,6 +1635,8 @@ class ApprovalRule(TypedDict):
 
     # Further voters, each for a part of the time.
     deputies: NotRequired[list[Deputy]]
+    # Whether an approver may approve their own correction of the step. It never applies at high risk.
+    editAndApprove: NotRequired[bool]
     # Any of these makes a voter eligible; never empty.
     eligible: list[Eligible]
     expiresAfterMs: int

@@ -178,6 +178,8 @@ message! {
         completed_read: bool,
         /// Set while the step waits for a signal: its name.
         awaited_signal: SignalName,
+        /// The effects that the step completed before `execution.retry` ran it again, oldest first.
+        earlier_effects: Vec<crate::operations::approval::EarlierEffect>,
     }
 
     /// Who gave a step other inputs, and why.

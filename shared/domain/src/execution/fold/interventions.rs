@@ -51,6 +51,7 @@ pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
             step.report = None;
             step.failure = None;
             step.awaits_worker_since = None;
+            step.held = None;
             step.block = step
                 .block
                 .take()
@@ -89,6 +90,7 @@ fn resume_unless_compensated(known: &mut Known) {
     for step in run.steps.values_mut() {
         step.resolved_during = step.resolved_during.and(Some(Rollback::Abandoned));
         if step.undoes.is_some() {
+            keep_denied_approval(step);
             *step = restarted(step, true, true);
         }
     }
@@ -188,7 +190,7 @@ fn step_to_change<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a
         return Err("only after a run that failed is a step changed".to_owned());
     };
     if !stop.code.may_retry() || last.has_undone() {
-        return Err("the run does not go on".to_owned());
+        return Err("the run cannot resume".to_owned());
     }
     step_of_last_run(known, run, id)
 }
@@ -212,17 +214,21 @@ pub(super) fn retry_requested(
         return Ok(());
     }
     if !stop.code.may_retry() {
-        return Err("a retry would go round a decision".to_owned());
+        return Err("a retry would bypass a decision".to_owned());
     }
     if run.has_undone() {
-        return Err("what it would go on from was undone".to_owned());
+        return Err("the steps that it would resume from were compensated".to_owned());
     }
     let keeps_reports = Rules::recorded(event.rules).keep_reports();
     let steps = run.steps.iter().map(|(id, step)| {
+        let mut step = step.clone();
+        if Rules::recorded(event.rules).finish_rollbacks() {
+            keep_denied_approval(&mut step);
+        }
         let step = if step.given().is_some() && step.undoes.is_none() {
-            step.clone()
+            step
         } else {
-            restarted(step, event.confirmed.contains(id), keeps_reports)
+            restarted(&step, event.confirmed.contains(id), keeps_reports)
         };
         let is_second_effect =
             event.confirmed.contains(id) && is_repeated_by_worker(run, id, event);
@@ -268,9 +274,7 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> Fold<Run> {
             .get_mut(id)
             .filter(|_| last.is_unfinished_compensation(id));
         let step = step.ok_or_else(|| format!("`{id}` is not an unfinished compensation"))?;
-        if let Some(block) = step.block.as_ref().filter(|it| !it.is_passed()) {
-            step.kept_approval = Some(block.opened.approval.clone());
-        }
+        keep_denied_approval(step);
         *step = restarted(step, event.confirmed.contains(id), true);
         step.needs_verdict = true;
         if event.confirmed.contains(id) && is_repeated_by_worker(last, id, event) {
@@ -278,6 +282,14 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> Fold<Run> {
         }
     }
     Ok(run)
+}
+
+/// A compensation that was rejected, or whose approval expired, requires approval whenever it is due again.
+fn keep_denied_approval(step: &mut Step) {
+    let denied = step.block.as_ref().filter(|it| !it.is_passed());
+    if let Some(block) = denied.filter(|_| step.undoes.is_some() && step.is_given_up()) {
+        step.kept_approval = Some(block.opened.approval.clone());
+    }
 }
 
 /// Returns whether another call with the same key may have a second effect.

@@ -75,9 +75,12 @@ pub enum Rejection {
     NotRunning(Status),
     #[error("run `{0}` is not paused")]
     NotPaused(RunId),
-    #[error("only a failed run can be retried or resolved: the execution is {0}")]
+    #[error(
+        "the execution is {0}: only a failed run can be retried or resolved, except for unknown outcomes and \
+         compensations during a rollback"
+    )]
     NotFailed(Status),
-    #[error("the run ended with `{}`: to try it again would go round that decision", .0.as_str())]
+    #[error("the run ended with `{}`: a retry would bypass that decision", .0.as_str())]
     RetryNotPermitted(FailureCode),
     #[error("run `{0}` was compensated, so its plan cannot resume")]
     Undone(RunId),
@@ -109,8 +112,8 @@ pub enum Rejection {
     )]
     WasDone(Vec<StepId>),
     #[error(
-        "the inputs of step `{0}` cannot change, because it has completed or has an unknown outcome: use `from` \
-         to run a completed step again, or resolve an unknown outcome first"
+        "the inputs of step `{0}` cannot change, because it has completed or has an unknown outcome: a \
+         completed step needs `from`, and an unknown outcome must be resolved first"
     )]
     NotToCorrect(StepId),
     #[error("the inputs do not fit the action; the findings say why")]

@@ -118,9 +118,10 @@ impl Known {
         let step = run.steps.get(id).ok_or_else(nothing)?;
         let is_unknown = !step.doubts.is_empty();
         let is_unfinished = rules.finish_rollbacks() && run.is_unfinished_compensation(id);
-        let is_reversed_manually = is_unfinished
-            && resolution == Resolution::Done
-            && (step.is_given_up() || step.open_block().is_some());
+        let reversed = step.undoes.as_ref().and_then(|it| run.steps.get(it));
+        let is_idle = !step.in_flight() && !reversed.is_some_and(Step::in_flight);
+        let is_reversed_manually =
+            is_unfinished && resolution == Resolution::Done && is_idle && step.output().is_none();
         let is_failed_compensation = is_reversed_manually || (is_unfinished && step.is_given_up());
         if !self.is_ended() {
             let next = run

@@ -34,6 +34,8 @@ pub(super) struct Basis {
     pub policy_version: Option<Digest>,
     /// See [`crate::catalogue::Catalogue::reclassified_at`].
     pub reclassified_at: Option<u64>,
+    /// See [`Run::needs_approvers`].
+    pub needs_approvers: bool,
 }
 
 /// Who lets a step start.
@@ -141,9 +143,11 @@ fn question(
         )
     };
     let is_planned = state.judgement.is_none() && state.corrected.is_none();
+    let judgement = state.judgement.as_ref();
+    let named_approvers = judgement.is_some_and(|it| it.event.facts.requires_approval);
     if !inputs_known && is_planned && !step.has_bindings() {
         Some(ProposalReason::AboutToStart)
-    } else if !inputs_known || state.needs_verdict {
+    } else if !inputs_known || state.needs_verdict || named_approvers != basis.needs_approvers {
         Some(ProposalReason::InputsKnown)
     } else if judged_by != basis.policy_version || basis.reclassified_at > Some(catalogue) {
         Some(ProposalReason::PolicyChanged)

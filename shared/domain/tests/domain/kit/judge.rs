@@ -170,6 +170,7 @@ fn facts(plan: &Plan) -> Facts {
 pub fn step_facts(step: &PlanStep, inputs_known: bool) -> StepFacts {
     StepFacts {
         other_payments: None,
+        requires_approval: false,
         uses: step.uses.clone(),
         action: step.action.clone(),
         publisher: "acme".to_owned(),

@@ -33,6 +33,7 @@
     1.700  e4 v5: `echo` starts, attempt 1
     1.700  e4 v6: `echo` is done, attempt 1
     1.700  e4 v7: `note` is to be judged again: InputsKnown
+    1.700  budget efc87814d9d8ed7ecb4a7cff031e7e0797f738cbf3d4657193b2e4fb5928f762 v1: `notes` counts 1
     1.700  e4 v8: `note` is judged: Autonomous
     1.700  e4 v9: `note` starts, attempt 1
     1.700  the worker is asked for `note`, attempt 1
@@ -47,6 +48,7 @@
     1.800  e5 v5: `echo` starts, attempt 1
     1.800  e5 v6: `echo` is done, attempt 1
     1.800  e5 v7: `note` is to be judged again: InputsKnown
+    1.800  budget efc87814d9d8ed7ecb4a7cff031e7e0797f738cbf3d4657193b2e4fb5928f762 v2: `notes` counts 2
     1.800  e5 v8: `note` is judged: Autonomous
     1.800  e5 v9: `note` starts, attempt 1
     1.800  the worker is asked for `note`, attempt 1
@@ -73,11 +75,14 @@
     3.020  e2 v11: `note` is to be judged again: AboutToStart
     3.020  e1 v10: grace approves `note`
     3.020  grace asks for execution.approve of e1: 200
-    3.020  e3 v12: `note` is judged: Assist
+    3.020  budget efc87814d9d8ed7ecb4a7cff031e7e0797f738cbf3d4657193b2e4fb5928f762 v3: `notes` counts 3
     3.020  e1 v11: `note` is to be judged again: AboutToStart
+    3.020  e3 v12: `note` is judged: Assist
+    3.020  budget efc87814d9d8ed7ecb4a7cff031e7e0797f738cbf3d4657193b2e4fb5928f762 v4: `notes` counts 4
     3.020  e3 v13: `note` starts, attempt 1
     3.020  e2 v12: `note` is judged: Assist
     3.020  the worker is asked for `note`, attempt 1
+    3.020  budget efc87814d9d8ed7ecb4a7cff031e7e0797f738cbf3d4657193b2e4fb5928f762 v5: `notes` counts 5
     3.020  e2 v13: `note` starts, attempt 1
     3.020  the worker is asked for `note`, attempt 1
     3.020  e1 v12: `note` is judged: Assist

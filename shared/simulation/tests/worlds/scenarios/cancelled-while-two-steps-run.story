@@ -16,10 +16,11 @@
     0.100  the worker is asked for `f`, attempt 1
     0.100  the worker does `f`
     0.100  e1 v10: `f` fails, attempt 1, with INVALID_REPLY: nobody knows whether it was done, it is not tried again
-    0.105  grace asks for execution.cancel of e1: EXECUTION_ENDED
+    0.105  e1 v11: grace cancels it
+    0.105  grace asks for execution.cancel of e1: 200
     0.106  the worker does `b`
     0.108  the worker does `a`
-    0.113  e1 v11: `b` is done, attempt 1
-    0.116  e1 v12: `a` is done, attempt 1
-    0.116  e1 v13: it has failed: STEP_FAILED
+    0.113  e1 v12: `b` is done, attempt 1
+    0.116  e1 v13: `a` is done, attempt 1
+    0.116  e1 v14: it has failed: CANCELLED
     9.105  the faults stop

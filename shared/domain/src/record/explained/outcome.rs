@@ -1,0 +1,256 @@
+//! Explains how an execution ended or why it is stopping, and how an operator can recover.
+
+use contracts::{
+    events::intake::Resolution,
+    operations::{
+        execution::{ExecutionRecord, StepStatus, StepSummary},
+        explanation::{Explained, Standing},
+    },
+    plan::{Mode, Status},
+    registry::OperationName,
+    wording::count,
+};
+
+use super::{bare, of_step, say, then};
+
+pub(super) fn end(record: &ExecutionRecord) -> Explained {
+    let at = record.updated_at;
+    let failure = record.failure.as_ref();
+    let message = failure.and_then(|it| it.message.as_deref()).map(bare);
+    let why = message.map_or_else(String::new, |message| format!(": {message}"));
+    let code = failure.map_or("", |failure| failure.code.as_str());
+    let ended = |kind, text| Explained {
+        since: Some(at),
+        ..say(kind, text)
+    };
+    match record.status {
+        Status::Completed if record.mode == Some(Mode::Observe) => ended(
+            Standing::Observed,
+            format!("It was judged at {at}, and nothing of it runs in mode `observe`."),
+        ),
+        Status::Corrupt => then(
+            ended(
+                Standing::Corrupt,
+                format!("Its history does not hold together since {at}{why}."),
+            ),
+            "Look at its incident: nothing more is done with it.",
+            [OperationName::IncidentList],
+        ),
+        Status::Rejected => then(
+            ended(
+                Standing::Rejected,
+                format!("Its plan was refused at {at}{why}."),
+            ),
+            "Submit the intent again once the reason is removed.",
+            [OperationName::IntentSubmit],
+        ),
+        Status::Failed => failed(
+            record,
+            ended(
+                Standing::Failed,
+                format!(
+                    "It ended with `{code}` at {at}{why}.{}{}",
+                    taken_back(record),
+                    left_done(record)
+                ),
+            ),
+        ),
+        Status::Received
+        | Status::AwaitingDraft
+        | Status::Drafted
+        | Status::Compiled
+        | Status::Verified
+        | Status::Running
+        | Status::Blocked
+        | Status::Paused
+        | Status::Stopping
+        | Status::Completed => ended(
+            Standing::Completed,
+            format!("It was completed at {at}{}.", without(record)),
+        ),
+    }
+}
+
+/// The steps that a failed execution has undone.
+fn taken_back(record: &ExecutionRecord) -> String {
+    let steps = record.steps.iter().flatten();
+    let undone = steps.filter(|step| step.status == StepStatus::Compensated);
+    let undone: Vec<String> = undone.map(|step| format!("`{}`", step.id)).collect();
+    if undone.is_empty() {
+        return String::new();
+    }
+    format!(" It has undone {}.", undone.join(", "))
+}
+
+/// The writes of a failed execution that are completed and were not undone.
+fn left_done(record: &ExecutionRecord) -> String {
+    let steps = record.steps.iter().flatten();
+    let may_be_reversed = |id| {
+        let mut steps = record.steps.iter().flatten();
+        steps.any(|it| it.undoes.as_ref() == Some(id) && it.may_have_been_done.is_some())
+    };
+    let done = steps.filter(|step| step.has_lasting_effect() && !may_be_reversed(&step.id));
+    let done: Vec<String> = done.map(|step| format!("`{}`", step.id)).collect();
+    if done.is_empty() {
+        return String::new();
+    }
+    format!(" Completed and not undone: {}.", done.join(", "))
+}
+
+/// The steps that a completed execution went without. One reason is enough, of a condition if there
+/// is one: the others are with their steps.
+fn without(record: &ExecutionRecord) -> String {
+    let steps = record.steps.iter().flatten();
+    let steps = steps.filter(|step| step.undoes.is_none());
+    let skipped = steps.filter_map(|step| Some((step, step.skipped_because.as_deref()?)));
+    let skipped: Vec<_> = skipped.collect();
+    let first = skipped.iter().min_by_key(|(step, _)| step.when.is_none());
+    let Some((StepSummary { id, .. }, why)) = first else {
+        return String::new();
+    };
+    let others = match skipped.len() - 1 {
+        0 => String::new(),
+        others => format!(" and {}", count(others as u64, "other step")),
+    };
+    format!(", without step `{id}`{others}: {}", bare(why))
+}
+
+fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
+    let failed = Explained {
+        step_id: record.failure.as_ref().and_then(|it| it.step_id.clone()),
+        ..failed
+    };
+    if record.unfinished_compensations.is_some() {
+        return then(failed, "The rollback is incomplete.", []);
+    }
+    match record.may_retry {
+        Some(true) if record.collected_at.is_some() => then(
+            failed,
+            "Its caller has received the failure and may have repeated the request. Check that before you \
+             resolve or retry it.",
+            [
+                OperationName::ExecutionResolve,
+                OperationName::ExecutionRetry,
+            ],
+        ),
+        Some(true) if record.may_have_been_done.is_some() => then(
+            failed,
+            "Check whether the step took effect, and resolve it. The plan then resumes, unless you disable that, \
+             and does not repeat completed steps.",
+            [
+                OperationName::ExecutionResolve,
+                OperationName::ExecutionRetry,
+            ],
+        ),
+        Some(true) => then(
+            failed,
+            "Retry it: what was completed is not done again.",
+            [OperationName::ExecutionRetry],
+        ),
+        Some(false) | None if record.may_have_been_done.is_some() => then(
+            failed,
+            "It cannot be retried. Check the step with the unknown outcome and record the result. Then submit only \
+             what is missing.",
+            [OperationName::ExecutionResolve, OperationName::IntentSubmit],
+        ),
+        Some(false) | None if !left_done(record).is_empty() => then(
+            failed,
+            "It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing.",
+            [OperationName::IntentSubmit],
+        ),
+        Some(false) | None => then(
+            failed,
+            "It cannot be retried: submit the intent again if it is still wanted.",
+            [OperationName::IntentSubmit],
+        ),
+    }
+}
+
+/// A compensation that a failed execution has left unfinished. Its operations apply to this step.
+pub(super) fn unfinished_compensation(
+    record: &ExecutionRecord,
+    step: &StepSummary,
+) -> Option<Explained> {
+    let mut unfinished = record.unfinished_compensations.iter().flatten();
+    let reversed = step.undoes.as_ref();
+    let reversed = reversed.filter(|_| unfinished.any(|id| *id == step.id))?;
+    if step.may_have_been_done.is_some() {
+        return None;
+    }
+    let causes = [&step.skipped_because, &step.error_message, &step.error_code];
+    let cause = causes.into_iter().find_map(Option::as_deref);
+    let what = format!(
+        "did not reverse `{reversed}`: {}",
+        bare(cause.unwrap_or("it has not run"))
+    );
+    Some(then(
+        of_step(Standing::Failed, step, &what, None, None),
+        "Retry from this step to run it again. If you reversed the effect manually, resolve it as done instead.",
+        [
+            OperationName::ExecutionRetry,
+            OperationName::ExecutionResolve,
+        ],
+    ))
+}
+
+pub(super) fn stopping(record: &ExecutionRecord) -> Explained {
+    let why = record.stopping.as_ref();
+    let message = why.and_then(|it| it.message.as_deref()).map(bare);
+    let why = message.map_or_else(String::new, |message| format!(": {message}"));
+    let is_undone =
+        |step: &StepSummary| step.undoes.is_some() && step.status != StepStatus::Skipped;
+    let what = if record.steps.iter().flatten().any(is_undone) {
+        "Rolling back"
+    } else {
+        "Stopping"
+    };
+    say(Standing::Stopping, format!("{what}{why}."))
+}
+
+pub(super) fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
+    let doubt = step.may_have_been_done.as_ref()?;
+    let explained = Explained {
+        since: Some(doubt.since),
+        ..of_step(Standing::InDoubt, step, bare(&doubt.message), None, None)
+    };
+    if step.may_resolve == Some(true) {
+        let consequence = match (step.undoes.is_some(), record.status == Status::Stopping) {
+            (false, true) => {
+                " If it did, the plan may resume: cancel the execution first to continue the rollback."
+            }
+            (true, true) => " If it did not, retry from this step after the rollback has ended.",
+            (true, false) => " If it did not, the compensation then runs again.",
+            (false, false) if record.unfinished_compensations.is_some() => {
+                " That may resume the plan, unless you disable resuming."
+            }
+            (false, false) => "",
+        };
+        return Some(then(
+            explained,
+            &format!("Check whether its effect happened, and resolve it.{consequence}"),
+            [OperationName::ExecutionResolve],
+        ));
+    }
+    Some(then(
+        explained,
+        "Look where its effect would show, and have it reported what became of it.",
+        [OperationName::StepReport],
+    ))
+}
+
+/// What a person said of a step. It stays part of the story, whatever came after it.
+pub(super) fn resolved(step: &StepSummary) -> Option<Explained> {
+    let said = step.resolved.as_ref()?;
+    let what = match said.resolution {
+        Resolution::Done => "was done",
+        Resolution::NotDone => "was not done",
+        Resolution::Retry => "is to be done again, although it may have been done",
+    };
+    let (id, by, at, reason) = (&step.id, &said.by, said.at, bare(&said.reason));
+    let text = format!("`{by}` said at {at} that step `{id}` {what}: {reason}.");
+    Some(Explained {
+        step_id: Some(id.clone()),
+        since: Some(at),
+        ..say(Standing::Resolved, text)
+    })
+}
