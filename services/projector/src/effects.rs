@@ -17,6 +17,15 @@ use contracts::{
     time::Timestamp,
 };
 
+/// Separates a step's id from its generation in the name of an earlier effect. No step id contains it.
+const GENERATION_MARK: char = '#';
+
+/// The id of the step that a row belongs to.
+pub fn step_of(row: &str) -> &str {
+    row.split_once(GENERATION_MARK)
+        .map_or(row, |(step, _)| step)
+}
+
 /// The effects of one execution, computed from its events.
 #[derive(Debug, Default)]
 pub struct Effects {
@@ -24,6 +33,8 @@ pub struct Effects {
     steps: BTreeMap<StepId, Changing>,
     /// The steps whose current state is not stored yet.
     changed: BTreeSet<StepId>,
+    /// The effects of reopened steps that are not stored yet, each with the name of its row.
+    superseded: Vec<(String, Stands)>,
 }
 
 #[derive(Debug)]
@@ -32,6 +43,8 @@ struct Changing {
     stands: Option<Stands>,
     /// True if an attempt may have taken effect. No later failure takes that back.
     in_doubt: bool,
+    /// How often the step was reopened.
+    generation: u32,
 }
 
 /// The state of a step that waits, is in progress, or is done.
@@ -78,6 +91,7 @@ impl Effects {
                 }
             }
             Event::StepResolved(it) => self.resolved(it),
+            Event::StepReopened(it) => self.reopened(&it.step_id),
             Event::StepCompensated(it) => self.ended(&it.step_id, None),
             Event::ExecutionFailed(it) => self.end(it.failed_at),
             _ => {}
@@ -97,6 +111,19 @@ impl Effects {
         self.ended(&it.step_id, so);
     }
 
+    /// Moves the step's effect to a row of its own, which the next run does not change.
+    fn reopened(&mut self, id: &StepId) {
+        let Some(step) = self.steps.get_mut(id) else {
+            return;
+        };
+        let row = format!("{id}{GENERATION_MARK}{}", step.generation);
+        self.superseded
+            .extend(step.stands.take().map(|it| (row, it)));
+        step.generation += 1;
+        step.in_doubt = false;
+        self.changed.insert(id.clone());
+    }
+
     /// Closes every step that waits or is in progress.
     pub fn end(&mut self, at: Timestamp) {
         let open = self.steps.iter().filter(|(_, step)| step.is_open());
@@ -110,10 +137,14 @@ impl Effects {
         self.steps.get(step)?.stands
     }
 
-    /// Returns the changes since the last call. A step that no longer has an effect has `None`.
-    pub fn changes(&mut self) -> Vec<(StepId, Option<Stands>)> {
+    /// Returns the rows that changed since the last call, by name. A step that no longer has an effect has `None`.
+    pub fn changes(&mut self) -> Vec<(String, Option<Stands>)> {
+        let superseded = std::mem::take(&mut self.superseded).into_iter();
         let changed = std::mem::take(&mut self.changed).into_iter();
-        changed.map(|id| (id.clone(), self.of(&id))).collect()
+        let current = changed.map(|id| (id.to_string(), self.of(&id)));
+        current
+            .chain(superseded.map(|(row, it)| (row, Some(it))))
+            .collect()
     }
 
     fn judged(&mut self, id: &StepId, facts: &StepFacts) {
@@ -126,6 +157,7 @@ impl Effects {
             action,
             stands: None,
             in_doubt: false,
+            generation: 0,
         };
         self.steps.entry(id.clone()).or_insert(step);
     }

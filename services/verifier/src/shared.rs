@@ -15,9 +15,11 @@ pub struct Shared<A> {
     entries: Mutex<Entries<A>>,
 }
 
+type Lockable<A> = Arc<AsyncMutex<Tracked<A>>>;
+
 struct Entries<A> {
     /// Each aggregate with the number of its last use.
-    by_id: BTreeMap<AggregateId, (u64, Arc<AsyncMutex<Tracked<A>>>)>,
+    by_id: BTreeMap<AggregateId, (u64, Lockable<A>)>,
     uses: u64,
 }
 

@@ -84,6 +84,10 @@ pub struct Facts {
 /// The facts about one step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent facts in a stored format"
+)]
 pub struct StepFacts {
     pub uses: Pin,
     pub action: ActionName,

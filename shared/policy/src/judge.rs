@@ -35,11 +35,20 @@ pub struct PlanJudgement {
 /// The first verdict, before anything runs. `engine` is `None` if no policy is active, and then
 /// everything is blocked. A plan without steps is blocked too.
 pub fn judge_plan(engine: Option<&Engine>, facts: &Facts, plan: &Plan) -> PlanJudgement {
-    let steps: BTreeMap<StepId, StepVerdict> = plan
-        .steps
-        .iter()
-        .map(|step| (step.id.clone(), first(engine, facts, step)))
-        .collect();
+    judge_rest(engine, facts, plan, BTreeMap::new())
+}
+
+/// Like [`judge_plan`], if `steps` already has the verdicts of [`first`] on some steps.
+pub(crate) fn judge_rest(
+    engine: Option<&Engine>,
+    facts: &Facts,
+    plan: &Plan,
+    mut steps: BTreeMap<StepId, StepVerdict>,
+) -> PlanJudgement {
+    for step in &plan.steps {
+        let verdict = steps.entry(step.id.clone());
+        verdict.or_insert_with(|| first(engine, facts, step));
+    }
     let verdict = steps
         .values()
         .map(|step| step.verdict)

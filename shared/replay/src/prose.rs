@@ -8,10 +8,6 @@ use std::sync::Arc;
 use contracts::{event::Event, manifest::VerificationIssue, plan::Finding};
 
 /// Returns the derived event with the recorded event's wording and rules version.
-#[expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "no other decision contains prose"
-)]
 pub fn worded_as(derived: Event, recorded: &Event) -> Event {
     let mut derived = derived.by_rules(recorded.rules());
     if derived == *recorded {

@@ -147,6 +147,11 @@ pub fn script(seed: u64) -> Script {
         actions.extend(combined::combined(executions + 8, &mut combining));
     }
     actions.sort_by_key(|timed| timed.when);
+    in_environment(seed, actions, &mut chance)
+}
+
+/// Draws the network, workers and streams under which the actions run.
+fn in_environment(seed: u64, actions: Vec<Timed>, chance: &mut Chance) -> Script {
     Script {
         seed,
         wire: if chance.percent(70) {

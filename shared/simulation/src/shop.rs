@@ -104,10 +104,6 @@ pub fn token_of(person: Person) -> String {
     token(bytes)
 }
 
-#[expect(
-    clippy::expect_used,
-    reason = "fixed documents: they are either right or the simulation is wrong"
-)]
 fn credential(person: Person) -> Credential {
     let (kind, grants): (_, &[&str]) = match person {
         Person::Ada => (

@@ -123,31 +123,13 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
             lines.push(String::new());
             lines.extend(rules);
         }
-        for line in steps.iter().filter_map(awaited_worker) {
-            lines.push(String::new());
-            lines.push(screen.waiting(&line));
-        }
-        for line in steps.iter().filter_map(deviating) {
-            lines.push(String::new());
-            lines.push(screen.waiting(&line));
-        }
-        for line in steps.iter().filter_map(corrected) {
-            lines.push(String::new());
-            lines.push(line);
-        }
-        for step in steps {
-            for effect in step.earlier_effects.iter().flatten() {
-                lines.push(format!(
-                    "\n`{}` was repeated: {}",
-                    step.id,
-                    effect.headline()
-                ));
-            }
-        }
-        for line in steps.iter().filter_map(resolved) {
-            lines.push(String::new());
-            lines.push(line);
-        }
+        let waits = steps.iter().filter_map(awaited_worker);
+        let waits = waits.chain(steps.iter().filter_map(deviating));
+        let notes = (waits.map(|line| screen.waiting(&line)))
+            .chain(steps.iter().filter_map(corrected))
+            .chain(steps.iter().flat_map(repeated))
+            .chain(steps.iter().filter_map(resolved));
+        lines.extend(notes.flat_map(|note| [String::new(), note]));
         for (step, approval) in open_approvals(steps) {
             lines.push(String::new());
             lines.push(format!(
@@ -267,6 +249,12 @@ fn corrected(step: &StepSummary) -> Option<String> {
         "{by} gave `{}` other inputs at {at}: {reason}",
         step.id
     ))
+}
+
+/// The effects of the step's earlier runs.
+fn repeated(step: &StepSummary) -> impl Iterator<Item = String> {
+    let effects = step.earlier_effects.iter().flatten();
+    effects.map(|effect| format!("`{}`, in an earlier run: {}", step.id, effect.headline()))
 }
 
 /// What a person said of a step.

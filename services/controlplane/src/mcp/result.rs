@@ -138,6 +138,7 @@ impl<'a> Response<'a> {
             .is_some_and(|it| it.code == FailureCode::Cancelled.as_str());
         let has_run = |step: &StepSummary| {
             step.may_have_been_done.is_some()
+                || step.earlier_effects.is_some()
                 || matches!(step.status, StepStatus::Completed | StepStatus::Compensated)
         };
         if is_cancelled && !record.steps.iter().flatten().any(has_run) {

@@ -451,3 +451,40 @@ async fn a_resolution_can_leave_the_execution_stopped() {
     assert_eq!(office.calls().len(), 1);
     office.replays_without_differences();
 }
+
+#[tokio::test]
+async fn an_effect_is_still_reported_after_its_repetition_was_cancelled() {
+    let office = Office::open().await;
+    let (agent, world) = (office.agent(0).await, &office.world);
+    let plan = json!({ "steps": [
+        { "id": "a", "uses": "office/send", "with": { "to": "ann" } },
+        { "id": "b", "uses": "office/get", "needs": ["a"], "with": { "reply": { "content": [], "isError": true } } },
+    ] });
+    let id = world.submit(&["Send it", "--draft", &plan.to_string()]);
+    agent.wait_until_pending_with(&id, "waits for").await;
+    office.approve(&id);
+    assert_eq!(world.type_in(&["execution", "watch", &id]).code, 1);
+    world.ask(&["execution", "retry", &id, "--from", "a", "--confirm", "a"]);
+    eventually(|| {
+        let pending = world.ask(&["approvals", "--execution", &id]);
+        pending["items"].get(0).cloned()
+    })
+    .await;
+    world.ask(&["execution", "cancel", &id]);
+    let advice = eventually(|| {
+        Some(world.type_in(&["execution", "explain", &id]).out)
+            .filter(|it| it.contains("CANCELLED"))
+    })
+    .await;
+    assert!(
+        advice.contains("Completed and not undone: `a`."),
+        "{advice}"
+    );
+
+    let again = pending(&agent.call("office__send", json!({ "to": "ann" })).await);
+    let alike = &office.approval(&again)["alike"][0];
+    assert_eq!(
+        [&alike["executionId"], &alike["stepId"], &alike["status"]],
+        [id.as_str(), "a", "completed"]
+    );
+}

@@ -69,12 +69,11 @@ impl Part {
             }
             // Nothing is decided on them.
             AggregateKind::Policy if aggregate.is_notices() => None,
-            // A budget names other executions.
-            AggregateKind::Budget => None,
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Hold => {
                 (owner == workspace || owner.is_global()).then_some(Self::Catalogue)
             }
-            AggregateKind::Schedule => None,
+            // These name other executions.
+            AggregateKind::Budget | AggregateKind::Schedule => None,
         }
     }
 }

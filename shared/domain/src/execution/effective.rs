@@ -11,7 +11,7 @@ use contracts::{
     ids::{PrincipalId, SignalName, StepId},
     limit::{Reservation, Tally},
     operations::approval::{AlikeStatus, EarlierEffect},
-    plan::{PlanStep, RiskTier},
+    plan::{Plan, PlanStep, RiskTier},
     time::Timestamp,
     wording::money,
 };
@@ -68,7 +68,12 @@ impl<'a> EffectiveStep<'a> {
         // During a rollback, a step without an output will never have one.
         let is_rolling_back = self.known.stop.is_some() || self.known.is_ended();
         let absent = (self.planned.undoes.is_some() && is_rolling_back).then_some(Given::Nothing);
-        let given = |id: &StepId| self.known.steps()?.get(id)?.given().or(absent);
+        let given = |id: &StepId| {
+            let step = self.known.steps()?.get(id)?;
+            let earlier = absent.and(step.earlier_output.as_deref());
+            let output = step.output().or(earlier).map(Given::Output);
+            output.or_else(|| step.given()).or(absent)
+        };
         binding::resolving::resolve_by(rules, &self.planned.with, given)
     }
 
@@ -161,16 +166,7 @@ impl<'a> EffectiveStep<'a> {
 
     /// The steps whose outputs the planned inputs use directly.
     pub(super) fn sources(self) -> BTreeSet<StepId> {
-        let bound = binding::find(&self.planned.with);
-        let references = bound
-            .iter()
-            .flat_map(|it| &it.binding)
-            .flat_map(Binding::references);
-        let steps = references.filter_map(|reference| match &reference.place {
-            Place::Output { step, .. } => Some(step.clone()),
-            Place::Param(_) | Place::Item(_) => None,
-        });
-        steps.collect()
+        sources(self.planned)
     }
 
     /// Everything that influenced the inputs after the request, oldest first: the step's own corrections, and the
@@ -182,17 +178,8 @@ impl<'a> EffectiveStep<'a> {
         else {
             return Vec::new();
         };
-        let (mut sources, mut rest) = (BTreeSet::new(), Vec::from_iter(self.sources()));
-        while let Some(id) = rest.pop() {
-            if sources.insert(id.clone()) {
-                rest.extend(
-                    self.known
-                        .effective(&id)
-                        .into_iter()
-                        .flat_map(EffectiveStep::sources),
-                );
-            }
-        }
+        let plan = self.known.compiled().map(|it| &it.plan);
+        let sources = plan.map_or_else(BTreeSet::new, |plan| all_sources(plan, self.planned));
         let upstream = sources.iter().filter_map(|id| steps.get(id));
         let upstream = upstream
             .flat_map(|step| &step.influences)
@@ -236,4 +223,28 @@ impl<'a> EffectiveStep<'a> {
                 .iter()
                 .any(|it| it.shares_a_person_with(actor))
     }
+}
+
+fn sources(step: &PlanStep) -> BTreeSet<StepId> {
+    let bound = binding::find(&step.with);
+    let references = bound
+        .iter()
+        .flat_map(|it| &it.binding)
+        .flat_map(Binding::references);
+    let steps = references.filter_map(|reference| match &reference.place {
+        Place::Output { step, .. } => Some(step.clone()),
+        Place::Param(_) | Place::Item(_) => None,
+    });
+    steps.collect()
+}
+
+/// The steps whose outputs reach the planned inputs of `step`, directly or through other steps.
+pub(super) fn all_sources(plan: &Plan, step: &PlanStep) -> BTreeSet<StepId> {
+    let (mut all, mut rest) = (BTreeSet::new(), Vec::from_iter(sources(step)));
+    while let Some(id) = rest.pop() {
+        if all.insert(id.clone()) {
+            rest.extend(plan.step(&id).into_iter().flat_map(sources));
+        }
+    }
+    all
 }

@@ -72,7 +72,7 @@ impl Influence {
         }
     }
 
-    pub(super) fn is_correction(&self) -> bool {
+    pub(crate) fn is_correction(&self) -> bool {
         self.change.kind == ChangeKind::Correction
     }
 }

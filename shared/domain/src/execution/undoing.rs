@@ -8,6 +8,7 @@ use contracts::{
     events::{
         RULES,
         executor::{StepCompensated, StepSkipped},
+        intake::StepCorrected,
     },
     ids::StepId,
     manifest::Effect,
@@ -16,6 +17,7 @@ use contracts::{
 
 use super::{
     context::{Context, Read, Reason},
+    effective::all_sources,
     held::Waiting,
     rules::Rules,
     state::{Known, Run, Stage, Stop},
@@ -30,12 +32,17 @@ impl Known {
         self.stop.is_some() == step.undoes.is_some()
     }
 
-    /// Returns whether the execution is stopping and could still resume its plan, which a cancellation prevents.
+    /// Returns whether the execution is stopping, and a resolution could still resume its plan. A cancellation
+    /// prevents that.
     pub(crate) fn may_cancel_stopping(&self, rules: Rules) -> bool {
         let (Stage::Running(run), Some(stop)) = (&self.stage, &self.stop) else {
             return false;
         };
-        rules.finish_rollbacks() && stop.code.may_retry() && !run.has_undone()
+        let has_unknown_outcome = run.steps.values().any(|it| !it.doubts.is_empty());
+        rules.finish_rollbacks()
+            && has_unknown_outcome
+            && stop.code.may_retry()
+            && !run.has_undone()
     }
 }
 
@@ -89,16 +96,22 @@ impl Run {
     pub(super) fn doubt_about_undone(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let undone = self.steps.get(id)?;
-        let corrected = undone.corrected.as_ref();
-        let corrected =
-            corrected.filter(|it| Rules::recorded(it.rules).ask_before_undoing_corrected());
-        let corrected = corrected.map(|it| {
-            format!(
-                "ran with inputs that `{}` corrected: check that this step still reverses it",
-                it.by.person()
-            )
+        let corrected = self.correction_behind(id).map(|it| {
+            let by = it.by.person();
+            let source = if it.step_id == *id {
+                String::new()
+            } else {
+                format!(" in step `{}`", it.step_id)
+            };
+            format!("ran with inputs that `{by}` corrected{source}: check that this step still reverses it")
         });
-        let own = undone.in_doubt_with_error().into_iter().chain(corrected);
+        let earlier = undone.has_only_earlier_effects();
+        let earlier = earlier.then(|| "completed only in an earlier run".to_owned());
+        let own = undone
+            .in_doubt_with_error()
+            .into_iter()
+            .chain(earlier)
+            .chain(corrected);
         let own = own.reduce(|one, other| format!("{one}, and {other}"));
         let own = own.map(|doubts| format!("step `{id}`, which it undoes, {doubts}"));
         let mut others = self.other_writes([id, &step.id]);
@@ -116,6 +129,20 @@ impl Run {
         own.into_iter()
             .chain(other)
             .reduce(|own, other| format!("{own}; {other}"))
+    }
+
+    /// A correction of the step `id`, or else of a step that feeds it.
+    fn correction_behind(&self, id: &StepId) -> Option<&StepCorrected> {
+        let correction = |id: &StepId| {
+            let corrected = self.steps.get(id)?.corrected.as_deref();
+            corrected.filter(|it| Rules::recorded(it.rules).ask_before_undoing_corrected())
+        };
+        let plan = &self.judged.compiled.plan;
+        correction(id).or_else(|| {
+            all_sources(plan, plan.step(id)?)
+                .iter()
+                .find_map(correction)
+        })
     }
 
     /// Returns whether the verdict on `step` must name approvers because of [`Self::doubt_about_undone`].
@@ -152,6 +179,9 @@ impl Run {
     /// Records that a step was reversed.
     pub(super) fn mark_undone(&mut self, id: &StepId) {
         if let Some(step) = self.steps.get_mut(id) {
+            if step.has_only_earlier_effects() {
+                step.earlier_effects.pop();
+            }
             step.undone = true;
             step.doubts.clear();
         }
@@ -212,7 +242,13 @@ impl Step {
     /// Returns whether there is something to undo: the step was done, or may have been.
     fn may_be_undone(&self) -> bool {
         let is_done = matches!(self.state, StepState::Completed { .. });
-        !self.undone && (is_done || !self.doubts.is_empty())
+        !self.undone && (is_done || !self.doubts.is_empty() || self.has_only_earlier_effects())
+    }
+
+    /// Returns whether the step took effect before it was reopened, and has not since.
+    fn has_only_earlier_effects(&self) -> bool {
+        let had_effect = self.earlier_output.is_some() && !self.earlier_effects.is_empty();
+        had_effect && self.output().is_none() && self.doubts.is_empty()
     }
 
     /// Returns whether the step will not undo anything any more.

@@ -40,7 +40,8 @@ impl<'a> Review<'a> {
             .as_ref()
             .and_then(|id| known.effective(id));
         let mut changes = step.influences();
-        for correction in reversed.into_iter().flat_map(EffectiveStep::corrections) {
+        let influences = reversed.into_iter().flat_map(EffectiveStep::influences);
+        for correction in influences.filter(|it| it.is_correction()) {
             if !changes.contains(&correction) {
                 changes.push(correction);
             }

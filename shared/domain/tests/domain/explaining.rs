@@ -33,7 +33,7 @@ fn every_state_is_explained() {
             write!(page, "{name}\n{}", told(&world)).unwrap();
         }
     }
-    expect![[r#"
+    expect![[r"
         received
         - Working: Its plan is being made.
         received, stopping
@@ -91,7 +91,7 @@ fn every_state_is_explained() {
         - Failed: It ended with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not undone: `a`. It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing.
         retried
         - Working: It is about to run.
-    "#]].assert_eq(&page);
+    "]].assert_eq(&page);
 }
 
 #[test]

@@ -230,17 +230,14 @@ fn a_cancel_is_taken_at_every_stage_before_the_end() {
 }
 
 #[test]
-fn a_cancellation_replaces_a_stop_from_which_the_plan_could_resume() {
+fn a_cancel_is_refused_where_it_stops_for_another_reason() {
     given(&[step("a"), step("b")])
         .driven()
         .when_failed("a")
         .then(["a failed #1: BROKEN"])
         .when(Input::Cancel("sam"))
-        .then(["execution.cancel.requested"])
-        .is(Status::Stopping)
-        .when_succeeded("b")
-        .when_woken(1)
-        .then(["failed: CANCELLED"]);
+        .then_refused("EXECUTION_ENDED")
+        .is(Status::Stopping);
 }
 
 #[test]

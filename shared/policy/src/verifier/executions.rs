@@ -188,17 +188,19 @@ impl Judging<'_> {
             ) {
                 Ok(facts) => {
                     let engine = judge.active(&known.workspace, catalogue);
-                    let mut facts = as_recorded(facts);
+                    let (mut facts, mut verdicts) = (as_recorded(facts), BTreeMap::new());
                     if let Some(engine) = &engine {
                         facts = with_budgets(engine, facts, record, ledger, now);
                         if !ledger.is_complete() {
                             return Vec::new();
                         }
                         if record.is_none() {
-                            forecast::accumulate(engine, &compiled.plan, &mut facts, now);
+                            verdicts =
+                                forecast::accumulate(engine, &compiled.plan, &mut facts, now);
                         }
                     }
-                    let judgement = judge::judge_plan(engine.as_deref(), &facts, &compiled.plan);
+                    let judgement =
+                        judge::judge_rest(engine.as_deref(), &facts, &compiled.plan, verdicts);
                     PlanAnswer {
                         facts,
                         verdict: judgement.verdict,

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contracts::{
     canonical::Digest,
-    facts::{Actor, Facts, StepFacts},
+    facts::{Actor, Facts, StepFacts, StepVerdict},
+    ids::StepId,
     limit::{LimitStanding, Tally},
     plan::{Mode, Plan, PlanStep, Verdict},
     time::Timestamp,
@@ -70,8 +71,15 @@ impl Forecast {
     }
 }
 
-/// Updates the budget totals in `facts`, so that each predictable step includes those before it.
-pub(super) fn accumulate(engine: &Engine, plan: &Plan, facts: &mut Facts, now: Timestamp) {
+/// Updates the budget totals in `facts`, so that each predictable step includes those before it. Returns the
+/// verdicts on these steps.
+pub(super) fn accumulate(
+    engine: &Engine,
+    plan: &Plan,
+    facts: &mut Facts,
+    now: Timestamp,
+) -> BTreeMap<StepId, StepVerdict> {
+    let mut verdicts = BTreeMap::new();
     let is_preview = facts.mode == Mode::Observe;
     let mut steps = predictable(plan, is_preview);
     steps.retain(|it| {
@@ -79,7 +87,7 @@ pub(super) fn accumulate(engine: &Engine, plan: &Plan, facts: &mut Facts, now: T
         step.is_some_and(|step| !step.limits.is_empty() && !step.share().unsummed)
     });
     if steps.len() < 2 {
-        return;
+        return verdicts;
     }
     let mut forecast = Forecast::default();
     for planned in steps {
@@ -88,13 +96,19 @@ pub(super) fn accumulate(engine: &Engine, plan: &Plan, facts: &mut Facts, now: T
         };
         let step = forecast.predict(engine, &facts.actor, step, now);
         facts.steps.insert(planned.id.clone(), step.clone());
-        let leave = match judge::first(Some(engine), facts, planned).verdict {
+        let verdict = judge::first(Some(engine), facts, planned);
+        let leave = match verdicts
+            .entry(planned.id.clone())
+            .or_insert(verdict)
+            .verdict
+        {
             Verdict::Autonomous => Leave::Policy,
             Verdict::Assist => Leave::People,
             Verdict::Blocked => continue,
         };
         forecast.assume(engine, &facts.actor, &step, now, leave);
     }
+    verdicts
 }
 
 /// The steps that run without a condition, timer or signal before them, in an order in which they can start.

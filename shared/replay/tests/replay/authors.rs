@@ -47,10 +47,10 @@ async fn every_corrector_is_excluded_and_approvers_see_each_change() {
     let known = shop.known().await;
     let review = Review::of(&known, open_approvals(&known).values().next().unwrap()).unwrap();
     let changes = review.changes.iter().map(|it| json!([it.by, it.fields]));
-    let changed = |before, after| json!([{ "path": "/minor", "before": before, "after": after }]);
+    let field = |before, after| json!([{ "path": "/minor", "before": before, "after": after }]);
     assert!(changes.eq([
-        json!(["grace", changed(2000, 9000)]),
-        json!(["heidi", changed(9000, 9001)])
+        json!(["grace", field(2000, 9000)]),
+        json!(["heidi", field(9000, 9001)])
     ]));
     assert_eq!(
         (review.inputs, review.amount.unwrap().minor),

@@ -160,7 +160,7 @@ async fn what_nobody_approved_does_not_count() {
     all.push(asked(&mut world, 6, refund(50_000)).await.1);
     check(
         &all,
-        &expect![[r#"
+        &expect![[r"
             completed
               autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 200.00 EUR
             completed
@@ -176,7 +176,7 @@ async fn what_nobody_approved_does_not_count() {
               assist, and counts: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 4 steps and 501.00 EUR
             completed
               autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-02 would reach 1 step and 500.00 EUR
-        "#]],
+        "]],
     );
     is_replayed(&world).await;
 }
@@ -192,13 +192,13 @@ async fn what_people_approve_leaves_an_autonomous_limit_as_it_is() {
     let small = asked(&mut world, 2, refund(50_000)).await.1;
     check(
         &[large, small],
-        &expect![[r#"
+        &expect![[r"
             completed
               assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
               assist: policy `a-person-decides` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 10000.00 EUR if this step runs automatically
             completed
               autonomous, and counts: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 500.00 EUR if this step runs automatically
-        "#]],
+        "]],
     );
     is_replayed(&world).await;
 }
@@ -216,7 +216,7 @@ async fn each_customer_has_a_count_of_its_own() {
     all.push(asked(&mut world, 9, coupon(&json!(["ann"]))).await.1);
     check(
         &all,
-        &expect![[r#"
+        &expect![[r"
             completed
               autonomous, and counts: policy `coupons` permits it; budget `coupons` for customer “ann” in 2030-06 would reach 1 step
             completed
@@ -227,7 +227,7 @@ async fn each_customer_has_a_count_of_its_own() {
               autonomous, and counts: policy `coupons` permits it; budget `coupons` for customer “ann” in 2030-06 would reach 3 steps
             rejected
             rejected
-        "#]],
+        "]],
     );
     let last = history(&world, crate::world::execution(5)).await;
     let rejected = last.iter().find_map(|recorded| match &recorded.event {
@@ -294,11 +294,11 @@ async fn an_assisted_run_takes_nothing_by_itself() {
     world.rest(id, worker()).await;
     check(
         &[approve(&mut world, id).await],
-        &expect![[r#"
+        &expect![[r"
             completed
               assist: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically; the execution's mode is `assist`
               assist: policy `a-person-decides` permits it; policy `little-a-day` permits it; budget `refunds` of `ada` on 2030-06-01 would reach 1 step and 1.00 EUR if this step runs automatically; the execution's mode is `assist`
-        "#]],
+        "]],
     );
     is_replayed(&world).await;
 }

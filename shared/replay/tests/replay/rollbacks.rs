@@ -332,3 +332,51 @@ async fn a_refund_with_an_unknown_outcome_is_never_reported_as_missing() {
         assert!(!item.text.contains("did not reverse"), "{}", item.text);
     }
 }
+
+#[tokio::test]
+async fn a_correction_that_feeds_a_payment_puts_its_refund_under_approval() {
+    let steps = json!([
+        { "id": "first", "uses": "shop/charge", "with": eur(9000) },
+        { "id": "pay", "uses": "shop/note", "with": { "minor": { "$from": "/steps/first/output/minor" } },
+          "compensate": { "uses": "shop/refund", "with": eur(9000) } },
+        { "id": "ship", "uses": "shop/note", "needs": ["pay"], "with": {} },
+    ]);
+    let worker = completing(&["pay", "pay-undo"]).answers("first", eur(4500));
+    let worker = worker.fails("ship", "GONE", false);
+    let mut shop = Shop::open(CHARGES_APPROVED, json!({}), steps, worker).await;
+    shop.correct("first", "grace", eur(4500)).await;
+    shop.approve("first", "heidi").await.unwrap();
+    let reason = shop.step("pay-undo").await.approval.unwrap().reason;
+    assert!(
+        reason.contains("`grace` corrected in step `first`"),
+        "{reason}"
+    );
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn an_earlier_payment_is_refunded_if_its_repetition_fails() {
+    let refund = json!({ "uses": "shop/refund", "with": eur(json!({ "$from": "/steps/pay/output/minor" })) });
+    let mut steps = refundable();
+    steps[0]["compensate"] = refund;
+    let policy = r#"@id("all") permit (principal, action, resource);
+        @id("refunds") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/refund");"#;
+    let worker = completing(&[]).answers("pay", eur(4200));
+    let mut shop = Shop::open(
+        policy,
+        json!({}),
+        steps,
+        worker.fails("ship", "GONE", false),
+    )
+    .await;
+    shop.reject("pay-undo", "grace").await;
+    shop.worker = completing(&["pay-undo"]).fails("pay", "DECLINED", false);
+    shop.retry(Some("pay"), json!({})).await.unwrap();
+    let known = shop.known().await;
+    let refund = known.effective(&"pay-undo".parse().unwrap()).unwrap();
+    assert_eq!(refund.inputs(), Ok(eur(4200)));
+    shop.approve("pay-undo", "grace").await.unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "failed compensated");
+    assert_eq!(incidents(&shop).await, [""; 0]);
+    shop.assert_replays().await;
+}

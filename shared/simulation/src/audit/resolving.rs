@@ -22,9 +22,10 @@ impl Execution {
             .is_some_and(|step| !step.may_be_done.is_empty());
         let is_compensation = self.is_unfinished(id);
         let only_records = (is_unknown || is_compensation) && event.resolution != Resolution::Retry;
-        let is_permitted = match self.stage {
-            Stage::Ended(End::Failed(code)) => code.may_retry() || only_records || is_compensation,
-            stage => stage == Stage::Running && self.stop.is_some() && only_records,
+        let is_permitted = if let Stage::Ended(End::Failed(code)) = self.stage {
+            code.may_retry() || only_records || is_compensation
+        } else {
+            self.stage == Stage::Running && self.stop.is_some() && only_records
         };
         ensure(is_permitted, Rule::ResolvedUnpermitted, || {
             format!("step `{id}` was resolved at {:?}", self.stage)
@@ -110,7 +111,7 @@ impl Execution {
         step.state = State::Waiting;
         step.reopened_after = step.attempts.keys().next_back().copied().unwrap_or(0);
         step.old_keys.extend(step.key.take());
-        step.output = None;
+        step.earlier_output = step.output.take().or(step.earlier_output.take());
         step.judgement = None;
         step.block = None;
         step.is_done_by_word = false;

@@ -183,7 +183,15 @@ impl Execution {
     /// places.
     pub(super) fn has_its_inputs(&self, step: &Step, id: &StepId, found: Digest) -> Check {
         let nothing = step.undoes.is_some().then_some(Given::Nothing);
-        let planned = binding::resolve(&step.with, |id| self.given(id).or(nothing)).ok();
+        let earlier = |id: &StepId| {
+            let source = self
+                .steps
+                .get(id)
+                .filter(|it| it.state != State::Completed)?;
+            nothing.and(source.earlier_output.as_ref().map(Given::Output))
+        };
+        let given = |id: &StepId| earlier(id).or(self.given(id)).or(nothing);
+        let planned = binding::resolve(&step.with, given).ok();
         let planned = step.corrected.clone().or(planned);
         let planned = planned.map(|inputs| value_digest(&inputs));
         ensure(planned == Some(found), Rule::OtherThanPlanned, || {

@@ -18,6 +18,11 @@ use super::{
     step::{State, Step},
 };
 
+fn may_have_effect(step: &Step) -> bool {
+    let had_effect = step.earlier_output.is_some() && !step.is_read;
+    step.state == State::Completed || !step.may_be_done.is_empty() || had_effect
+}
+
 impl Execution {
     /// The step to undo next: what ended last, of all that was done or may have been.
     pub(super) fn to_undo(&self) -> Option<&StepId> {
@@ -30,7 +35,7 @@ impl Execution {
         let open = self.steps.values().filter_map(|undoing| {
             let id = undoing.undoes.as_ref()?;
             let step = self.steps.get(id)?;
-            let was_done = step.state == State::Completed || !step.may_be_done.is_empty();
+            let was_done = may_have_effect(step);
             let is_open = !matches!(undoing.state, State::Failed | State::Skipped);
             (was_done && is_open && !step.is_undone).then_some((step.over_at, id))
         });
@@ -43,9 +48,7 @@ impl Execution {
             .steps
             .get(undoing)
             .and_then(|it| self.steps.get(it.undoes.as_ref()?));
-        undone.is_some_and(|it| {
-            !it.is_undone && (it.state == State::Completed || !it.may_be_done.is_empty())
-        })
+        undone.is_some_and(|it| !it.is_undone && may_have_effect(it))
     }
 
     /// Withdraws the open questions about compensations that have not started. After the end, a compensation that

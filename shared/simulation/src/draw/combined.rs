@@ -52,7 +52,7 @@ fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
         actions.push(Timed {
             when: When::After { of, event, ms },
             action,
-        })
+        });
     };
     let (blocked, stopping, failed) = (
         EventName::StepBlocked,

@@ -190,7 +190,7 @@ async fn alike(
     let steps = rows.into_iter().map(|(execution, step, status, since)| {
         Ok::<_, ReadError>(AlikeStep {
             execution_id: word(execution)?,
-            step_id: word(step)?,
+            step_id: word(crate::effects::step_of(&step).to_owned())?,
             status: word(status)?,
             since: Timestamp::from_millis(since),
         })

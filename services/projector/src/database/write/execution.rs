@@ -3,10 +3,7 @@
 use std::sync::LazyLock;
 
 use contracts::{
-    facts::Eligible,
-    ids::{SkillKey, StepId},
-    operations::execution::ExecutionRecord,
-    record::Head,
+    facts::Eligible, ids::SkillKey, operations::execution::ExecutionRecord, record::Head,
     subject::AggregateId,
 };
 
@@ -37,7 +34,7 @@ impl Write<'_> {
     /// Writes the effects of steps that wait, are in progress, or are done.
     pub async fn effects(
         &mut self,
-        rows: &[(&AggregateId, StepId, Stands)],
+        rows: &[(&AggregateId, String, Stands)],
     ) -> Result<(), WriteError> {
         for chunk in chunks(rows) {
             let mut query = sqlx::query(UPSERT_EFFECTS.of(chunk.len()));
@@ -59,12 +56,12 @@ impl Write<'_> {
     pub async fn no_effect(
         &mut self,
         aggregate: &AggregateId,
-        step: &StepId,
+        step: &str,
     ) -> Result<(), WriteError> {
         sqlx::query("DELETE FROM effects WHERE workspace = ? AND execution = ? AND step = ?")
             .bind(aggregate.workspace().as_str())
             .bind(aggregate.id())
-            .bind(step.as_str())
+            .bind(step)
             .execute(&mut *self.transaction)
             .await?;
         Ok(())

@@ -360,8 +360,7 @@ impl StepStatus {
 impl StepSummary {
     /// Returns whether the step had an effect that was not compensated, and that a new run would repeat.
     pub fn has_lasting_effect(&self) -> bool {
-        self.status == StepStatus::Completed
-            && self.undoes.is_none()
-            && self.completed_read.is_none()
+        let is_write = self.undoes.is_none() && self.completed_read.is_none();
+        self.earlier_effects.is_some() || (self.status == StepStatus::Completed && is_write)
     }
 }

@@ -148,6 +148,11 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
         .as_ref()
         .filter(|_| rules.keep_approval_after_correction());
     let kept_approval = approved.map(|it| it.opened.approval.clone());
+    if let StepState::Completed { output, .. } = &step.state
+        && rules.finish_rollbacks()
+    {
+        step.earlier_output = Some(Arc::clone(output));
+    }
     *step = Step {
         state: StepState::Pending,
         generation: step.generation + 1,

@@ -107,7 +107,7 @@ impl Known {
         rules: Rules,
     ) -> Result<&Run, Rejection> {
         let nothing = || Rejection::NothingToResolve(id.clone());
-        let (run, stop) = match (&self.stage, &self.stop) {
+        let (run, cause) = match (&self.stage, &self.stop) {
             (Stage::Failed { run, stop, .. }, _) => (run.as_ref().ok_or_else(nothing)?, stop),
             (Stage::Running(run), Some(stop)) if rules.finish_rollbacks() => (run, stop),
             _ => return Err(Rejection::NotFailed(self.status())),
@@ -118,11 +118,14 @@ impl Known {
         let step = run.steps.get(id).ok_or_else(nothing)?;
         let is_unknown = !step.doubts.is_empty();
         let is_unfinished = rules.finish_rollbacks() && run.is_unfinished_compensation(id);
-        let reversed = step.undoes.as_ref().and_then(|it| run.steps.get(it));
-        let is_idle = !step.in_flight() && !reversed.is_some_and(Step::in_flight);
+        let target = step.undoes.as_ref().and_then(|it| run.steps.get(it));
+        let is_idle = !step.in_flight() && !target.is_some_and(Step::in_flight);
         let is_reversed_manually =
             is_unfinished && resolution == Resolution::Done && is_idle && step.output().is_none();
         let is_failed_compensation = is_reversed_manually || (is_unfinished && step.is_given_up());
+        if rules.finish_rollbacks() && step.undoes.is_some() && step.output().is_some() {
+            return Err(nothing());
+        }
         if !self.is_ended() {
             let next = run
                 .compensating
@@ -140,8 +143,8 @@ impl Known {
             }
         } else if !is_failed_compensation && (!is_unknown || resolution == Resolution::Retry) {
             // Such a resolution has a purpose only if the plan can resume.
-            if !stop.code.may_retry() {
-                return Err(Rejection::RetryNotPermitted(stop.code));
+            if !cause.code.may_retry() {
+                return Err(Rejection::RetryNotPermitted(cause.code));
             }
             if run.has_undone() {
                 return Err(Rejection::Undone(run.id(self.id)));

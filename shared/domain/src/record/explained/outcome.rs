@@ -101,7 +101,7 @@ fn left_done(record: &ExecutionRecord) -> String {
 /// is one: the others are with their steps.
 fn without(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
-    let steps = steps.filter(|step| step.undoes.is_none());
+    let steps = steps.filter(|step| step.undoes.is_none() && step.earlier_effects.is_none());
     let skipped = steps.filter_map(|step| Some((step, step.skipped_because.as_deref()?)));
     let skipped: Vec<_> = skipped.collect();
     let first = skipped.iter().min_by_key(|(step, _)| step.when.is_none());
@@ -215,6 +215,7 @@ pub(super) fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Expl
     };
     if step.may_resolve == Some(true) {
         let consequence = match (step.undoes.is_some(), record.status == Status::Stopping) {
+            (false, _) if !taken_back(record).is_empty() => "",
             (false, true) => {
                 " If it did, the plan may resume: cancel the execution first to continue the rollback."
             }
