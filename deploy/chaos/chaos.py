@@ -33,7 +33,7 @@ import skills
 import standing
 import verdict
 from chronicle import Chronicle
-from load import Load
+from load import Load, Vote
 
 HERE = Path(__file__).resolve().parent
 
@@ -246,17 +246,18 @@ class Run:
     def vote(self) -> None:
         """Approves whatever waits for a vote, as a person who has looked at it."""
         client = self.load.client
-        listed = client.query("approver", "/v1/executions?status=blocked&limit=100", turn=0)
-        for item in listed.body.get("items", []):
-            shown = client.query("approver", f"/v1/executions/{item['executionId']}", turn=0)
-            for step in shown.body.get("execution", {}).get("steps", []):
-                if approval := step.get("approval"):
-                    ballot = {
-                        "executionId": item["executionId"], "stepId": step["id"],
-                        "approvedBy": "approver", "blockId": approval["blockId"],
-                        "planHash": approval["planHash"], "inputsDigest": approval["inputsDigest"],
-                    }  # fmt: skip
-                    client.command("approver", "execution.approve", ballot, turn=0)
+        followed = self.load.book.feeds
+        for item in client.query("approver", "/v1/approvals?limit=100", turn=0).body.get("items", []):
+            execution, step, approval = item["executionId"], item["stepId"], item["approval"]
+            if execution in followed and item["text"].endswith(": corrected"):
+                # Its own client corrects the amounts before it votes.
+                continue
+            ballot = {
+                "executionId": execution, "stepId": step, "approvedBy": "approver", "blockId": approval["blockId"],
+                "planHash": approval["planHash"], "inputsDigest": approval["inputsDigest"],
+            }  # fmt: skip
+            self.load.book.votes.append(Vote(execution, step, "approver", item["inputs"]))
+            client.command("approver", "execution.approve", ballot, turn=0)
 
     def judge(self) -> dict[str, Any]:
         export = self.root / "log.jsonl"

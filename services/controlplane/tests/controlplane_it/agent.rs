@@ -26,7 +26,7 @@ use tokio::{
     sync::oneshot,
 };
 
-use crate::users::{token_of, with_token};
+use crate::users::{as_user, token_of};
 use crate::world::{Answer, World, command};
 
 type Calls = Arc<Mutex<Vec<Value>>>;
@@ -293,7 +293,7 @@ impl Office {
         let words = ["execution", "approve", execution, "--yes"];
         // Each service reloads the principals on its own.
         let approved = eventually(|| {
-            Some(with_token(&self.world, &token, &words))
+            Some(as_user(&self.world, name, &token, &words))
                 .filter(|it| !it.err.contains("UNAUTHENTICATED"))
         })
         .await;

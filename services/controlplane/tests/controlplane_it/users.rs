@@ -9,13 +9,17 @@ use crate::{
     world::{Answer, STOP_WITHIN, World, directory, type_in},
 };
 
-/// Runs a command with this token.
-pub fn with_token(world: &World, token: &str, words: &[&str]) -> Answer {
+fn with_token(world: &World, token: &str, words: &[&str]) -> Answer {
+    as_user(world, "maria", token, words)
+}
+
+/// Runs a command as this user.
+pub fn as_user(world: &World, name: &str, token: &str, words: &[&str]) -> Answer {
     let mut context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
-    context["identities"] = json!({ "maria": { "id": "maria", "token": token } });
-    let file = world.path("maria.json");
+    context["identities"] = json!({ name: { "id": name, "token": token } });
+    let file = world.path(&format!("{name}.json"));
     std::fs::write(&file, context.to_string()).unwrap();
-    let mut all = vec!["--context", file.to_str().unwrap(), "--as", "maria"];
+    let mut all = vec!["--context", file.to_str().unwrap(), "--as", name];
     all.extend(words);
     type_in(&all)
 }

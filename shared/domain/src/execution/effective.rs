@@ -68,11 +68,13 @@ impl<'a> EffectiveStep<'a> {
         // During a rollback, a step without an output will never have one.
         let is_rolling_back = self.known.stop.is_some() || self.known.is_ended();
         let absent = (self.planned.undoes.is_some() && is_rolling_back).then_some(Given::Nothing);
-        let given = |id: &StepId| {
-            let step = self.known.steps()?.get(id)?;
-            let earlier = absent.and(step.earlier_output.as_deref());
-            let output = step.output().or(earlier).map(Given::Output);
-            output.or_else(|| step.given()).or(absent)
+        let reversed = absent.and(self.planned.undoes.as_ref());
+        let reversed = reversed.and_then(|id| self.known.steps()?.get(id));
+        let reopened = reversed.filter(|it| it.output().is_none());
+        let earlier = reopened.and_then(|it| it.earlier_outputs.as_deref());
+        let given = |id: &StepId| match earlier {
+            Some(outputs) => outputs.get(id).map(|it| Given::Output(it)).or(absent),
+            None => self.known.steps()?.get(id)?.given().or(absent),
         };
         binding::resolving::resolve_by(rules, &self.planned.with, given)
     }

@@ -54,8 +54,9 @@ pub struct Step {
     pub needs_verdict: bool,
     /// The effects that it completed before it was reopened.
     pub earlier_effects: Vec<EarlierEffect>,
-    /// Its last output before it was reopened. Compensations read it until the step has another.
-    pub earlier_output: Option<Arc<Value>>,
+    /// The outputs of all steps when this one was last reopened after completing. Its compensation reads them
+    /// until it completes again.
+    pub earlier_outputs: Option<Arc<BTreeMap<StepId, Arc<Value>>>>,
     /// How often an operator had it repeated although it may have taken effect.
     pub unknown_effects: u32,
     /// The time at which it last completed.
@@ -255,7 +256,7 @@ impl Step {
             kept_approval: None,
             needs_verdict: false,
             earlier_effects: Vec::new(),
-            earlier_output: None,
+            earlier_outputs: None,
             unknown_effects: 0,
             completed_at: None,
             is_rejected: false,

@@ -247,7 +247,7 @@ impl Step {
 
     /// Returns whether the step took effect before it was reopened, and has not since.
     fn has_only_earlier_effects(&self) -> bool {
-        let had_effect = self.earlier_output.is_some() && !self.earlier_effects.is_empty();
+        let had_effect = self.earlier_outputs.is_some() && !self.earlier_effects.is_empty();
         had_effect && self.output().is_none() && self.doubts.is_empty()
     }
 

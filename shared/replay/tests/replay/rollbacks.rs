@@ -356,12 +356,15 @@ async fn a_correction_that_feeds_a_payment_puts_its_refund_under_approval() {
 
 #[tokio::test]
 async fn an_earlier_payment_is_refunded_if_its_repetition_fails() {
-    let refund = json!({ "uses": "shop/refund", "with": eur(json!({ "$from": "/steps/pay/output/minor" })) });
+    let refund = json!({ "uses": "shop/refund", "with": eur(json!({ "$from": "/steps/claim/output/minor" })) });
     let mut steps = refundable();
     steps[0]["compensate"] = refund;
+    steps[0]["needs"] = json!(["claim"]);
+    let claim = json!({ "id": "claim", "uses": "shop/look", "with": {} });
+    steps.as_array_mut().unwrap().push(claim);
     let policy = r#"@id("all") permit (principal, action, resource);
         @id("refunds") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/refund");"#;
-    let worker = completing(&[]).answers("pay", eur(4200));
+    let worker = completing(&["pay"]).answers("claim", eur(4200));
     let mut shop = Shop::open(
         policy,
         json!({}),
@@ -370,8 +373,11 @@ async fn an_earlier_payment_is_refunded_if_its_repetition_fails() {
     )
     .await;
     shop.reject("pay-undo", "grace").await;
-    shop.worker = completing(&["pay-undo"]).fails("pay", "DECLINED", false);
-    shop.retry(Some("pay"), json!({})).await.unwrap();
+    let worker = completing(&["pay-undo"]).answers("claim", eur(9900));
+    shop.worker = worker.fails("pay", "DECLINED", false);
+    shop.retry_confirming(Some("claim"), Some("pay"), json!({}))
+        .await
+        .unwrap();
     let known = shop.known().await;
     let refund = known.effective(&"pay-undo".parse().unwrap()).unwrap();
     assert_eq!(refund.inputs(), Ok(eur(4200)));

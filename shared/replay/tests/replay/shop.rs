@@ -188,6 +188,16 @@ impl Shop {
 
     /// Retries as `olga`, and confirms the step `from`.
     pub async fn retry(&mut self, from: Option<&str>, inputs: Value) -> Result<(), Rejection> {
+        self.retry_confirming(from, from, inputs).await
+    }
+
+    pub async fn retry_confirming(
+        &mut self,
+        from: Option<&str>,
+        confirmed: Option<&str>,
+        inputs: Value,
+    ) -> Result<(), Rejection> {
+        let confirmed = confirmed.map(step);
         let (run, catalogue) = (self.record().await.run_id.unwrap(), self.world.catalogue());
         let changes = Changes {
             from: from.map(step),
@@ -195,7 +205,7 @@ impl Shop {
         };
         let asked = Retry {
             run,
-            confirm: changes.from.as_slice(),
+            confirm: confirmed.as_slice(),
             by: &user("olga"),
             reason: None,
         };

@@ -104,6 +104,11 @@ impl Execution {
     /// Takes that a step is to be done again which was over. It is another effect, with another key.
     pub(super) fn reopened(&mut self, event: &StepReopened) -> Check {
         let id = &event.step_id;
+        let outputs = self.steps.iter().filter_map(|(id, step)| {
+            let output = step.output.as_ref().or(step.earlier_outputs.get(id))?;
+            Some((id.clone(), output.clone()))
+        });
+        let outputs = outputs.collect();
         let step = self.step(id)?;
         ensure(step.is_done(), Rule::ResolvedUnpermitted, || {
             format!("step `{id}` was reopened at {:?}", step.state)
@@ -111,7 +116,9 @@ impl Execution {
         step.state = State::Waiting;
         step.reopened_after = step.attempts.keys().next_back().copied().unwrap_or(0);
         step.old_keys.extend(step.key.take());
-        step.earlier_output = step.output.take().or(step.earlier_output.take());
+        if step.output.take().is_some() {
+            step.earlier_outputs = outputs;
+        }
         step.judgement = None;
         step.block = None;
         step.is_done_by_word = false;

@@ -183,14 +183,13 @@ impl Execution {
     /// places.
     pub(super) fn has_its_inputs(&self, step: &Step, id: &StepId, found: Digest) -> Check {
         let nothing = step.undoes.is_some().then_some(Given::Nothing);
-        let earlier = |id: &StepId| {
-            let source = self
-                .steps
-                .get(id)
-                .filter(|it| it.state != State::Completed)?;
-            nothing.and(source.earlier_output.as_ref().map(Given::Output))
+        let reversed = step.undoes.as_ref().and_then(|it| self.steps.get(it));
+        let reopened =
+            reversed.filter(|it| it.state != State::Completed && !it.earlier_outputs.is_empty());
+        let given = |id: &StepId| match reopened {
+            Some(it) => it.earlier_outputs.get(id).map(Given::Output).or(nothing),
+            None => self.given(id).or(nothing),
         };
-        let given = |id: &StepId| earlier(id).or(self.given(id)).or(nothing);
         let planned = binding::resolve(&step.with, given).ok();
         let planned = step.corrected.clone().or(planned);
         let planned = planned.map(|inputs| value_digest(&inputs));

@@ -32,8 +32,8 @@ pub(super) struct Step {
     pub is_read: bool,
     /// True if the step was corrected after it had waited for approval.
     pub keeps_approval: bool,
-    /// The last output before the step was reopened.
-    pub earlier_output: Option<Value>,
+    /// The outputs of all steps when this one was reopened.
+    pub earlier_outputs: BTreeMap<contracts::ids::StepId, Value>,
     pub was_blocked: bool,
     /// The version of the event that ended the last attempt.
     pub over_at: u64,
@@ -166,7 +166,7 @@ impl Step {
             is_undone: false,
             is_read: false,
             keeps_approval: false,
-            earlier_output: None,
+            earlier_outputs: BTreeMap::new(),
             was_blocked: false,
             over_at: 0,
             may_be_done: BTreeSet::new(),

@@ -19,7 +19,7 @@ use super::{
 };
 
 fn may_have_effect(step: &Step) -> bool {
-    let had_effect = step.earlier_output.is_some() && !step.is_read;
+    let had_effect = !step.earlier_outputs.is_empty() && !step.is_read;
     step.state == State::Completed || !step.may_be_done.is_empty() || had_effect
 }
 

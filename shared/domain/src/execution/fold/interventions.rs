@@ -137,6 +137,7 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
         let at = step.state?.completed_at.filter(|_| is_write)?;
         Some(step.effect(AlikeStatus::Completed, at))
     });
+    let outputs = last_outputs(known);
     let step = step_to_change(known, event.run_id, &event.step_id)?;
     if step.given().is_none() || step.undoes.is_some() {
         return Err("the step was not over".to_owned());
@@ -148,10 +149,8 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
         .as_ref()
         .filter(|_| rules.keep_approval_after_correction());
     let kept_approval = approved.map(|it| it.opened.approval.clone());
-    if let StepState::Completed { output, .. } = &step.state
-        && rules.finish_rollbacks()
-    {
-        step.earlier_output = Some(Arc::clone(output));
+    if step.output().is_some() && rules.finish_rollbacks() {
+        step.earlier_outputs = Some(Arc::new(outputs));
     }
     *step = Step {
         state: StepState::Pending,
@@ -173,6 +172,20 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
     step.reservations.consume();
     amounts_changed(last_run(known, event.run_id)?, rules);
     Ok(())
+}
+
+/// The output of each step. One that the same retry has already reopened contributes the output that it had.
+fn last_outputs(known: &Known) -> BTreeMap<StepId, Arc<serde_json::Value>> {
+    let steps = known.steps().into_iter().flatten();
+    let outputs = steps.filter_map(|(id, step)| {
+        let output = if let StepState::Completed { output, .. } = &step.state {
+            output
+        } else {
+            step.earlier_outputs.as_ref()?.get(id)?
+        };
+        Some((id.clone(), Arc::clone(output)))
+    });
+    outputs.collect()
 }
 
 /// Requires new verdicts, because those so far were given on another total of the plan.
