@@ -236,7 +236,7 @@ fn bundle(kind: Bundle) -> bundle::Bundle {
             limits.insert("notes".to_owned(), limit);
         }
         Bundle::Budgeted | Bundle::BudgetedDeputies => {
-            policies.insert("payments.cedar".to_owned(), payments::policies());
+            policies.insert("payments.cedar".to_owned(), payments::policies(kind));
             limits.insert("payments".to_owned(), payments::limit());
         }
         Bundle::Broken => {

@@ -107,6 +107,22 @@ fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
             },
         );
     }
+    // A plan can be repeated only if its rollback has reversed nothing.
+    if chance.percent(30) {
+        for ms in [100, 300] {
+            let vote = Vote {
+                of,
+                by: Person::Heidi,
+                approves: false,
+                thinks_ms: 0,
+                shows: Shown::Everything,
+                via: via(chance),
+            };
+            add(stopping, ms, Action::Vote(vote));
+        }
+        let (what, via) = (Control::Again, via(chance));
+        add(failed, 1, Action::Control { of, what, via });
+    }
     if chance.percent(30) {
         add(
             chance.pick(&[blocked, failed], blocked),

@@ -310,6 +310,9 @@ fn waits(known: &Known, votes: bool) -> i64 {
                 .iter()
                 .filter(|(_, it)| it.undoes.is_some() == stops);
             let of_steps = moving.map(|(id, step)| match &step.state {
+                StepState::Pending | StepState::RetryWait { .. } if step.held.is_some() => {
+                    i64::from(stops || !run.paused) << 7
+                }
                 StepState::RetryWait { .. } => 1 << 4,
                 StepState::Accepted { .. } => 1 << 5,
                 StepState::Started(_) => {

@@ -3,6 +3,9 @@
 use contracts::limit::{Limit, Window};
 use serde_json::{Value, json};
 
+use super::DEPUTIES;
+use crate::script::Bundle;
+
 /// The most that may be paid in a day, in minor units.
 pub const BUDGET_MINOR: i64 = 70_000;
 /// The step that fails until its third attempt.
@@ -24,13 +27,26 @@ pub(super) fn limit() -> Limit {
     }
 }
 
-pub(super) fn policies() -> String {
-    format!(
+/// With deputies, every payment needs one of them, and refunds need any approver.
+pub(super) fn policies(kind: Bundle) -> String {
+    let budget = format!(
         r#"
 @id("daily-budget")
 forbid (principal, action, resource == SkillAction::"shop/pay")
 unless {{ context has limits.payments.amount && context.limits.payments.amount.minor <= {BUDGET_MINOR} }};
-
+"#
+    );
+    if kind == Bundle::BudgetedDeputies {
+        return format!(
+            r#"{budget}
+@id("deputies-approve-payments")
+{DEPUTIES}
+permit (principal, action == Action::"runAssisted", resource == SkillAction::"shop/pay");
+"#
+        );
+    }
+    format!(
+        r#"{budget}
 @id("standing-orders")
 permit (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/pay")
 when {{ context has amount && context.amount.minor == {STANDING_ORDER_MINOR} }};
