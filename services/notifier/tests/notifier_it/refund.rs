@@ -111,8 +111,9 @@ async fn a_refund_is_approved_by_the_link_in_the_message() {
     assert_eq!(page.status(), 200);
     assert!(page.text().await.unwrap().contains("<script"));
     let named = url.rsplit('/').next().unwrap();
+    let (named, step) = named.split_once("?step=").unwrap();
     assert_eq!(named, execution);
-    run(&["execution", "approve", named, "--yes"]);
+    run(&["execution", "approve", named, step, "--yes"]);
     let mail_waits = desk.next().await.verified();
     assert_eq!(mail_waits["data"]["action"], "send");
     demo.interrupt();
