@@ -169,6 +169,9 @@ impl Execution {
             is_awaited = event.failed_at.since_ms(since) + pause < most;
         } else {
             step.awaits_worker_since = None;
+            // Such an attempt was never sent, so it is not a try either.
+            let was_withdrawn = event.error_code == "FACTS_CHANGED";
+            step.tries = step.tries.saturating_sub(was_withdrawn.into());
         }
         let is_unknown = event.outcome == EffectOutcome::Unknown;
         if is_unknown && !event.unsent {
