@@ -66,9 +66,10 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
             })
         };
     }
+    let checked = known.check_resolution(&answer.step, answer.resolution, known.rules);
     if let (Some(named), Stage::Failed { run: Some(run), .. } | Stage::Running(run)) =
         (answer.run, &known.stage)
-        && (known.is_ended() || known.stop.is_some())
+        && (known.is_ended() || checked.is_ok())
     {
         let last = run.id(known.id);
         if named.execution != known.id || named.number > last.number {
@@ -78,7 +79,7 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
             return Err(Rejection::RunEnded(named));
         }
     }
-    let run = known.check_resolution(&answer.step, answer.resolution, known.rules)?;
+    let run = checked?;
     let is_requester = answer.by.shares_a_person_with(known.requester())
         || known.effective_of(step).is_author(&answer.by, known.rules);
     let is_agent = answer.by.kind == ActorType::Agent;
