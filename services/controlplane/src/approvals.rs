@@ -179,7 +179,7 @@ pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<St
     lines.extend(alike.iter().map(|step| {
         let ago = ago(step.since, now);
         let stands = match step.status {
-            AlikeStatus::Waiting => format!("waits too, for {ago}"),
+            AlikeStatus::Waiting => format!("requested {ago} ago, and has not started"),
             AlikeStatus::Started => format!("began {ago} ago"),
             AlikeStatus::Completed => format!("done {ago} ago"),
             AlikeStatus::MayHaveBeenDone => format!("may have been done, {ago} ago"),

@@ -182,8 +182,8 @@ codes! {
         "repeat the first request unchanged, or send this one under a new `Idempotency-Key`";
     AlreadyStarted = "ALREADY_STARTED", 409, "the run has begun",
         "look at it with `execution.get`; a plan is judged again only before its start";
-    ExecutionEnded = "EXECUTION_ENDED", 409, "the execution has ended",
-        "look at its end with `execution.get`";
+    ExecutionEnded = "EXECUTION_ENDED", 409, "the execution has ended or is stopping",
+        "check its status with `execution explain`";
     ExecutionCorrupt = "EXECUTION_CORRUPT", 409, "the history does not hold together",
         "look for the incident about this execution; nothing more is done with it";
     NotAwaitingDraft = "NOT_AWAITING_DRAFT", 409, "no draft is awaited",
@@ -203,7 +203,7 @@ codes! {
     NotFailed = "NOT_FAILED", 409, "the run has not failed",
         "look at it with `execution.get`; only a run that failed is retried";
     RetryNotPermitted = "RETRY_NOT_PERMITTED", 409, "this execution cannot be retried",
-        "check with `execution explain` which steps remain completed, and submit a new intent for only what is missing";
+        "check with `execution explain` what is still in effect before you submit a new intent for what is missing";
     MayHaveBeenDone = "MAY_HAVE_BEEN_DONE", 409, "a step may have been done already",
         "check whether the step took effect, then resolve it or confirm its repetition";
     NothingToResolve = "NOTHING_TO_RESOLVE", 409, "nobody has to say what became of the step",

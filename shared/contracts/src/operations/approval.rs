@@ -173,7 +173,7 @@ impl EarlierEffect {
 )]
 #[serde(rename_all = "snake_case")]
 pub enum AlikeStatus {
-    /// It waits for votes too.
+    /// Its approval was requested, and it has not started. It may already be approved.
     Waiting,
     /// Its skill was called.
     Started,

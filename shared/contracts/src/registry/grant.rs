@@ -87,10 +87,17 @@ impl Grant {
         )
     }
 
+    /// The other grants that include this one.
+    pub const fn included_in(self) -> &'static [Self] {
+        if matches!(self, Self::ExecutionComment) {
+            &[Self::ExecutionSignal, Self::ExecutionApprove]
+        } else {
+            &[]
+        }
+    }
+
     pub fn is_held_by(self, actor: &Actor) -> bool {
-        let is_included = self == Self::ExecutionComment
-            && (Self::ExecutionSignal.is_held_by(actor)
-                || Self::ExecutionApprove.is_held_by(actor));
+        let is_included = self.included_in().iter().any(|it| it.is_held_by(actor));
         is_included || (self.may_be_held_by(actor.kind) && actor.grants.contains(self.as_str()))
     }
 }

@@ -304,10 +304,16 @@ fn the_table_of_grants_is_as_committed() {
                 }
             });
         let all: Vec<String> = variations.collect();
+        let sufficient = operation
+            .grant
+            .included_in()
+            .iter()
+            .chain([&operation.grant]);
+        let sufficient: Vec<String> = sufficient.map(|it| format!("`{it}`")).collect();
         format!(
-            "| `{}` | `{}`{} |",
+            "| `{}` | {}{} |",
             operation.key,
-            operation.grant,
+            sufficient.join("; or "),
             all.concat()
         )
     };

@@ -45,6 +45,8 @@ pub struct Step {
     pub over_at: u64,
     /// The inputs that a person gave in place of the plan's.
     pub corrected: Option<Arc<StepCorrected>>,
+    /// A step that feeds or is reversed by this one, and was reopened after the correction.
+    pub correction_outdated_by: Option<StepId>,
     /// Its corrections, and who supplied its output, oldest first.
     pub influences: Vec<Arc<Influence>>,
     /// The approval that the step required before it was corrected, or before its compensation was retried. It
@@ -252,6 +254,7 @@ impl Step {
             undone: false,
             over_at: 0,
             corrected: None,
+            correction_outdated_by: None,
             influences: Vec::new(),
             kept_approval: None,
             needs_verdict: false,

@@ -145,11 +145,6 @@ impl Run {
         })
     }
 
-    /// Returns whether the verdict on `step` must name approvers because of [`Self::doubt_about_undone`].
-    pub(super) fn needs_approvers(&self, step: &PlanStep, rules: Rules) -> bool {
-        rules.finish_rollbacks() && self.doubt_about_undone(step).is_some()
-    }
-
     fn other_writes<'a>(
         &'a self,
         except: [&'a StepId; 2],

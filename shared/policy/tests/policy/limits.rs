@@ -292,11 +292,11 @@ fn what_cannot_be_told_is_not_little() {
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by person
                 policy `person` permits it
-                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies
+                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
               b: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by person
                 policy `person` permits it
                 budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
-                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies
+                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
         "#]],
     );
     let nobody = r#"
@@ -311,7 +311,7 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
             blocked high
               a: blocked high (dynamic) by all
                 policy `all` permits it
-                the total of budget `refunds` is unknown, and policy `enough` depends on it: an amount could not be read, or there are several currencies
+                the total of budget `refunds` is unknown, and policy `enough` depends on it: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
               b: autonomous medium (dynamic) by all
                 policy `all` permits it
                 budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
@@ -330,7 +330,7 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
             assist high, requires approval
               a: assist high [1 of grant:execution.approve in 24 h naming the hash] (dynamic) by all
                 policy `all` permits it
-                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies
+                the total of budget `refunds` is unknown: an amount could not be read, or there are several currencies; add `currency` to the budget's `by` to count each one separately
                 high risk never runs without a human's approval: a limit that policies on it read cannot be told
               b: autonomous medium (dynamic) by all
                 policy `all` permits it

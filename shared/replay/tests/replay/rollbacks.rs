@@ -242,7 +242,7 @@ async fn advice_on_an_incomplete_rollback_refers_only_to_its_compensations() {
         advice,
         [(
             "book-undo",
-            "Step `book-undo` did not reverse `book`: DOWN."
+            "Step `book-undo` did not reverse `book` when it was due: DOWN."
         )]
     );
 }
@@ -385,4 +385,79 @@ async fn an_earlier_payment_is_refunded_if_its_repetition_fails() {
     assert_eq!(shop.statuses(&["pay"]).await, "failed compensated");
     assert_eq!(incidents(&shop).await, [""; 0]);
     shop.assert_replays().await;
+}
+
+/// A payment of a quoted amount, which is declined.
+async fn quoted(policy: &str) -> Shop {
+    let steps = json!([
+        { "id": "quote", "uses": "shop/look", "with": {} },
+        { "id": "pay", "uses": "shop/charge", "with": eur(json!({ "$from": "/steps/quote/output/minor" })) },
+    ]);
+    let worker = completing(&[]).answers("quote", eur(9000));
+    Shop::open(
+        policy,
+        json!({}),
+        steps,
+        worker.fails("pay", "DECLINED", false),
+    )
+    .await
+}
+
+#[tokio::test]
+async fn a_correction_requires_approval_again_after_its_source_is_retried() {
+    for policy in [CHARGES_APPROVED, OPEN] {
+        let mut shop = quoted(policy).await;
+        if policy == OPEN {
+            shop.retry(None, json!({ "pay": eur(4500) })).await.unwrap();
+        } else {
+            shop.correct("pay", "grace", eur(4500)).await;
+            shop.approve("pay", "heidi").await.unwrap();
+        }
+        shop.worker = completing(&["pay"]).answers("quote", eur(1200));
+        shop.retry(Some("quote"), json!({})).await.unwrap();
+        let reason = shop.step("pay").await.approval.unwrap().reason;
+        assert!(
+            reason.contains("before step `quote` was retried"),
+            "{reason}"
+        );
+        shop.approve("pay", "heidi").await.unwrap();
+        assert_eq!(shop.statuses(&["pay"]).await, "completed completed");
+        shop.assert_replays().await;
+    }
+}
+
+#[tokio::test]
+async fn a_correction_that_accompanies_the_retry_of_its_source_is_current() {
+    let mut shop = quoted(OPEN).await;
+    shop.retry(None, json!({ "pay": eur(4500) })).await.unwrap();
+    shop.worker = completing(&["pay"]).answers("quote", eur(1200));
+    let inputs = json!({ "pay": eur(1100) });
+    shop.retry(Some("quote"), inputs).await.unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "completed completed");
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_finished_compensation_cannot_be_retried() {
+    let mut shop = failing(completing(&["book", "book-undo"])).await;
+    let again = shop.retry(Some("book-undo"), json!({})).await;
+    assert!(
+        matches!(again, Err(Rejection::NothingToCompensate(_))),
+        "{again:?}"
+    );
+}
+
+#[tokio::test]
+async fn advice_warns_that_a_plain_retry_resumes_the_plan_only_if_it_does() {
+    let mut rejected = in_doubt().await;
+    rejected.reject("book-undo", "grace").await;
+    let failed = failing(completing(&["book"]).fails("book-undo", "DOWN", false)).await;
+    for (shop, resumes) in [(rejected, true), (failed, false)] {
+        let explained = domain::record::explained::of(&shop.record().await);
+        let mut advice = explained.into_iter().filter_map(|it| it.next);
+        assert_eq!(
+            advice.any(|it| it.contains("names no step resumes the plan")),
+            resumes
+        );
+    }
 }

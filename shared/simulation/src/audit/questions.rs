@@ -127,7 +127,9 @@ impl Execution {
             );
         };
         // Policy is not the only reason to ask about a compensation, or about a step that was approved before.
-        let in_doubt = step.is_some_and(|step| step.was_blocked || step.undoes.is_some());
+        let in_doubt = step.is_some_and(|step| {
+            step.was_blocked || step.is_correction_outdated || step.undoes.is_some()
+        });
         self.asks_for(event, verdict, in_doubt)?;
         let tier = verdict.tier;
         self.step(id)?.was_blocked = true;

@@ -4,6 +4,7 @@ use contracts::{
     events::executor::FailureCode,
     events::intake::{Resolution, StepCorrected, StepReopened, StepResolved},
     facts::ActorType,
+    ids::StepId,
     plan::{Mode, RiskTier, Verdict},
 };
 
@@ -98,6 +99,7 @@ impl Execution {
         step.block = None;
         step.keeps_approval = step.was_blocked;
         step.corrected = Some(event.inputs.clone());
+        step.is_correction_outdated = false;
         Ok(())
     }
 
@@ -123,6 +125,24 @@ impl Execution {
         step.block = None;
         step.is_done_by_word = false;
         step.tries = 0;
+        let is_affected = |step: &Step| step.undoes.as_ref() == Some(id) || self.reads(step, id);
+        let corrected = self.steps.iter().filter(|it| it.1.corrected.is_some());
+        let outdated: Vec<StepId> = corrected
+            .filter(|it| is_affected(it.1))
+            .map(|it| it.0.clone())
+            .collect();
+        for id in &outdated {
+            let step = self.step(id)?;
+            (step.is_correction_outdated, step.block) = (true, None);
+        }
         Ok(())
+    }
+
+    /// Returns whether the output of `source` reaches the planned inputs of `step`.
+    fn reads(&self, step: &Step, source: &StepId) -> bool {
+        let inputs = step.with.to_string();
+        let mut read =
+            (self.steps.iter()).filter(|(id, _)| inputs.contains(&format!("/steps/{id}/")));
+        read.any(|(id, step)| id == source || self.reads(step, source))
     }
 }

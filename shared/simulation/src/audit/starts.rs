@@ -219,6 +219,7 @@ impl Execution {
             || verdict.tier >= RiskTier::High
             || self.run_mode == Mode::Assist
             || step.keeps_approval
+            || step.is_correction_outdated
             || self.undoes_in_doubt(step);
         if !by_people {
             return Ok(());

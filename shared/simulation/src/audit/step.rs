@@ -24,6 +24,8 @@ pub(super) struct Step {
     pub when: Option<Condition>,
     /// The inputs that a person gave in place of the plan's.
     pub corrected: Option<Value>,
+    /// True if a step that it reads or reverses was reopened after the correction.
+    pub is_correction_outdated: bool,
     /// The last attempt before a person had the step done again.
     pub reopened_after: u32,
     /// The step that this one undoes.
@@ -161,6 +163,7 @@ impl Step {
             after: step.after.clone(),
             when: step.when.clone(),
             corrected: None,
+            is_correction_outdated: false,
             reopened_after: 0,
             undoes: step.undoes.clone(),
             is_undone: false,

@@ -22,6 +22,7 @@ use super::{
 use crate::{
     binding::weight,
     execution::{
+        effective::all_sources,
         influence::Influence,
         rules::Rules,
         state::{Known, Retried, Run, Stage, Verified},
@@ -122,6 +123,7 @@ pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
         step.kept_approval = Some(block.opened.approval.clone());
     }
     step.corrected = Some(Arc::clone(event));
+    step.correction_outdated_by = None;
     step.influences
         .push(Arc::new(Influence::correction(event, before.as_ref())));
     amounts_changed(last_run(known, event.run_id)?, rules);
@@ -170,8 +172,29 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
     step.earlier_effects.extend(effect);
     step.influences.retain(|it| it.is_correction());
     step.reservations.consume();
-    amounts_changed(last_run(known, event.run_id)?, rules);
+    let run = last_run(known, event.run_id)?;
+    amounts_changed(run, rules);
+    if rules.keep_approval_after_correction() {
+        outdate_corrections(run, &event.step_id);
+    }
     Ok(())
+}
+
+/// Withdraws the approvals of corrected steps that depend on `reopened`. A correction replaces all bindings, so
+/// such a step would ignore the new output.
+fn outdate_corrections(run: &mut Run, reopened: &StepId) {
+    let plan = &run.judged.compiled.plan;
+    let corrected = run.steps.iter_mut().filter(|it| it.1.corrected.is_some());
+    for (id, step) in corrected {
+        let is_fed = plan
+            .step(id)
+            .is_some_and(|it| all_sources(plan, it).contains(reopened));
+        if is_fed || step.undoes.as_ref() == Some(reopened) {
+            step.correction_outdated_by = Some(reopened.clone());
+            let approval = step.block.take().map(|it| it.opened.approval.clone());
+            step.kept_approval = approval.or_else(|| step.kept_approval.take());
+        }
+    }
 }
 
 /// The output of each step. One that the same retry has already reopened contributes the output that it had.

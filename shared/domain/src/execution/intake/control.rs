@@ -202,7 +202,15 @@ pub fn retry_from(
                 return Err(Rejection::RetryNotPermitted(FailureCode::HistoryFull));
             }
             if resumes_plan && last.as_ref().is_some_and(Run::has_undone) {
-                return Err(Rejection::Undone(run));
+                let is_compensation = |id: &&StepId| {
+                    known
+                        .effective(id)
+                        .is_some_and(|it| it.planned.undoes.is_some())
+                };
+                return Err(match from.filter(is_compensation) {
+                    Some(id) => Rejection::NothingToCompensate(id.clone()),
+                    None => Rejection::Undone(run),
+                });
             }
             let confirmed = match last {
                 Some(last) => confirmed(known, last, confirm, &compensations)?,

@@ -175,7 +175,7 @@ fn done_after<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a StepId>, R
     let steps = &run.judged.compiled.plan.steps;
     let first = planned(run, from)?;
     if first.undoes.is_some() {
-        // It belongs to the run that has stopped, and no other run goes on from there.
+        // An unfinished compensation would have been retried instead.
         return Err(Rejection::StepNotFound(from.clone()));
     }
     let mut found = BTreeSet::from([&first.id]);

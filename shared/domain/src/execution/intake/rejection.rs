@@ -25,7 +25,7 @@ pub enum Rejection {
     StepNotFound(StepId),
     #[error("the idempotency key was used before with another request")]
     IdempotencyConflict,
-    #[error("the execution is {0}: nothing more can be asked of it")]
+    #[error("{}", ended(*.0))]
     Ended(Status),
     #[error("no draft is awaited: the execution is {0}")]
     NotAwaitingDraft(Status),
@@ -84,6 +84,10 @@ pub enum Rejection {
     RetryNotPermitted(FailureCode),
     #[error("run `{0}` was compensated, so its plan cannot resume")]
     Undone(RunId),
+    #[error(
+        "compensation `{0}` has nothing to reverse: its step had no effect, or is already compensated"
+    )]
+    NothingToCompensate(StepId),
     #[error(
         "step `{0}` cannot be repeated during the rollback: resolve it as done or not done, or wait until the \
          rollback has ended"
@@ -192,7 +196,10 @@ impl Rejection {
             | Self::MayResume
             | Self::RollingBack(_)
             | Self::BeingCompensated(_) => "NOT_FAILED",
-            Self::RetryNotPermitted(_) | Self::Undone(_) | Self::Collected => "RETRY_NOT_PERMITTED",
+            Self::RetryNotPermitted(_)
+            | Self::Undone(_)
+            | Self::NothingToCompensate(_)
+            | Self::Collected => "RETRY_NOT_PERMITTED",
             Self::MayHaveBeenDone(_) | Self::WasDone(_) => "MAY_HAVE_BEEN_DONE",
             Self::NothingToResolve(_) => "NOTHING_TO_RESOLVE",
             Self::AlreadyResolved { .. } => "ALREADY_RESOLVED",
@@ -222,6 +229,15 @@ impl Rejection {
             &[]
         }
     }
+}
+
+fn ended(status: Status) -> String {
+    if status == Status::Stopping {
+        return "the execution is already stopping: to delay a compensation, place a hold on its skill, and to prevent \
+                it, reject its approval request"
+            .to_owned();
+    }
+    format!("the execution is {status} and accepts no more requests")
 }
 
 fn expected(signals: &[SignalName]) -> String {

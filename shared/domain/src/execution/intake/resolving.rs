@@ -202,7 +202,10 @@ pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp
     };
     match retry_from(known, &asked, from, now) {
         Err(
-            Rejection::MayHaveBeenDone(_) | Rejection::RetryNotPermitted(_) | Rejection::Undone(_),
+            Rejection::MayHaveBeenDone(_)
+            | Rejection::RetryNotPermitted(_)
+            | Rejection::Undone(_)
+            | Rejection::NothingToCompensate(_),
         ) => Ok(Vec::new()),
         decided => decided,
     }

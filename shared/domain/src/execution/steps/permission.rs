@@ -13,6 +13,7 @@ use contracts::{
 };
 
 use crate::execution::{
+    rules::Rules,
     state::Run,
     step::{Block, Step},
 };
@@ -44,6 +45,26 @@ pub enum Leave {
     /// Policy alone.
     Policy,
     People,
+}
+
+impl Run {
+    /// Describes why `step` requires approval, whatever policy decides.
+    pub(super) fn approval_cause(&self, step: &PlanStep) -> Option<String> {
+        let outdated = self.steps.get(&step.id).and_then(|state| {
+            let (source, by) = (state.correction_outdated_by.as_ref()?, &state.corrected.as_ref()?.by);
+            Some(format!(
+                "`{}` corrected these inputs before step `{source}` was retried, so they ignore its new output",
+                by.person()
+            ))
+        });
+        let causes = outdated.into_iter().chain(self.doubt_about_undone(step));
+        causes.reduce(|one, other| format!("{one}; {other}"))
+    }
+
+    /// Returns whether the verdict on `step` must name approvers because of [`Self::approval_cause`].
+    pub(in crate::execution) fn needs_approvers(&self, step: &PlanStep, rules: Rules) -> bool {
+        rules.finish_rollbacks() && self.approval_cause(step).is_some()
+    }
 }
 
 /// Returns the permission for a step with these inputs, under the policy that is active now.
@@ -91,7 +112,7 @@ pub(in crate::execution) fn leave(
         Verdict::Autonomous
             if !by_people(run, verdict)
                 && state.kept_approval.is_none()
-                && run.doubt_about_undone(step).is_none() =>
+                && run.approval_cause(step).is_none() =>
         {
             Some(Leave::Policy)
         }
@@ -211,6 +232,8 @@ fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict)
     }
     if run.doubt_about_undone(step).is_some() {
         "an approver decides whether to compensate".to_owned()
+    } else if state.correction_outdated_by.is_some() {
+        "an approver decides whether they still apply".to_owned()
     } else {
         "a human approves every step in this mode".to_owned()
     }

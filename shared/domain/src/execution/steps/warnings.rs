@@ -8,14 +8,14 @@ use serde_json::Value;
 
 use crate::{
     catalogue::InstalledSkill,
-    execution::{effective::EffectiveStep, state::Run},
+    execution::{effective::EffectiveStep, state::Run, step::Step},
     schema::misspelt,
 };
 
 /// The most misspelt inputs that are reported.
 const MISSPELT_MAX: usize = 3;
 
-/// Returns `reason`, preceded by any unknown outcome, by inputs that the tool may ignore, and by a quorum that
+/// Returns `reason`, preceded by unknown outcomes and repeated effects, by inputs that the tool may ignore, and by a quorum that
 /// cannot be reached.
 pub(super) fn before(
     reason: String,
@@ -24,8 +24,14 @@ pub(super) fn before(
     (rule, skill): (&ApprovalRule, &InstalledSkill),
     inputs: &Value,
 ) -> String {
-    let doubt = run.doubt_about_undone(step.planned);
-    let doubt = doubt.or_else(|| step.state?.in_doubt_with_error());
+    let own = step.state.and_then(Step::in_doubt_with_error);
+    let reversed = step.planned.undoes.as_ref();
+    let left = reversed.and_then(|id| {
+        let reversed = run.steps.get(id)?;
+        reversed
+            .output()
+            .and_then(|_| reversed.left_by_repetition(id))
+    });
     let action = skill.metadata.actions.get(&step.planned.action);
     let misspelt = action
         .into_iter()
@@ -34,8 +40,9 @@ pub(super) fn before(
         let (path, name) = (plain(&path), plain(name));
         format!("the tool may ignore the unknown input `{path}`, which resembles `{name}`")
     });
-    let warnings = doubt
+    let warnings = [run.approval_cause(step.planned), own, left]
         .into_iter()
+        .flatten()
         .chain(misspelt)
         .chain(too_few_approvers(step, rule));
     warnings.chain([reason]).collect::<Vec<_>>().join("; ")

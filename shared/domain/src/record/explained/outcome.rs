@@ -1,7 +1,7 @@
 //! Explains how an execution ended or why it is stopping, and how an operator can recover.
 
 use contracts::{
-    events::intake::Resolution,
+    events::{executor::FailureCode, intake::Resolution},
     operations::{
         execution::{ExecutionRecord, StepStatus, StepSummary},
         explanation::{Explained, Standing},
@@ -10,6 +10,7 @@ use contracts::{
     registry::OperationName,
     wording::count,
 };
+use serde_json::Value;
 
 use super::{bare, of_step, say, then};
 
@@ -90,7 +91,12 @@ fn left_done(record: &ExecutionRecord) -> String {
         steps.any(|it| it.undoes.as_ref() == Some(id) && it.may_have_been_done.is_some())
     };
     let done = steps.filter(|step| step.has_lasting_effect() && !may_be_reversed(&step.id));
-    let done: Vec<String> = done.map(|step| format!("`{}`", step.id)).collect();
+    let name = |step: &StepSummary| {
+        let is_earlier = step.status != StepStatus::Completed;
+        let which = if is_earlier { "an earlier run of " } else { "" };
+        format!("{which}`{}`", step.id)
+    };
+    let done: Vec<String> = done.map(name).collect();
     if done.is_empty() {
         return String::new();
     }
@@ -115,13 +121,30 @@ fn without(record: &ExecutionRecord) -> String {
     format!(", without step `{id}`{others}: {}", bare(why))
 }
 
+/// Returns whether a retry would resume the plan of a failed execution.
+fn may_resume(record: &ExecutionRecord) -> bool {
+    let code = record
+        .failure
+        .as_ref()
+        .map(|it| Value::from(it.code.as_str()));
+    let code = code.and_then(|it| serde_json::from_value::<FailureCode>(it).ok());
+    let has_run = |step: &StepSummary| step.attempts > 0 || step.status == StepStatus::Completed;
+    let mut steps = record.steps.iter().flatten();
+    code.is_some_and(FailureCode::may_retry) && !steps.any(|it| it.undoes.is_some() && has_run(it))
+}
+
 fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
     let failed = Explained {
         step_id: record.failure.as_ref().and_then(|it| it.step_id.clone()),
         ..failed
     };
     if record.unfinished_compensations.is_some() {
-        return then(failed, "The rollback is incomplete.", []);
+        let advice = if may_resume(record) {
+            "The rollback is incomplete. A retry that names no step resumes the plan instead of finishing it."
+        } else {
+            "The rollback is incomplete."
+        };
+        return then(failed, advice, []);
     }
     match record.may_retry {
         Some(true) if record.collected_at.is_some() => then(
@@ -179,13 +202,27 @@ pub(super) fn unfinished_compensation(
     }
     let causes = [&step.skipped_because, &step.error_message, &step.error_code];
     let cause = causes.into_iter().find_map(Option::as_deref);
-    let what = format!(
-        "did not reverse `{reversed}`: {}",
-        bare(cause.unwrap_or("it has not run"))
-    );
+    let what = match cause {
+        Some(cause) => format!(
+            "did not reverse `{reversed}` when it was due: {}",
+            bare(cause)
+        ),
+        None => format!("has not reversed `{reversed}`"),
+    };
+    let mut steps = record.steps.iter().flatten();
+    let is_resolved = steps.any(|it| {
+        it.id == *reversed && it.status == StepStatus::Completed && it.resolved.is_some()
+    });
+    let output = if is_resolved {
+        format!(", with the output that `{reversed}` was resolved with")
+    } else {
+        String::new()
+    };
     Some(then(
         of_step(Standing::Failed, step, &what, None, None),
-        "Retry from this step to run it again. If you reversed the effect manually, resolve it as done instead.",
+        &format!(
+            "Retry from this step to run it again{output}. If you reversed the effect manually, resolve it as done instead."
+        ),
         [
             OperationName::ExecutionRetry,
             OperationName::ExecutionResolve,
