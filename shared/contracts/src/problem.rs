@@ -148,8 +148,8 @@ codes! {
         "ask one of those whom `execution.get` lists as eligible";
     RequesterCannotApprove = "REQUESTER_CANNOT_APPROVE", 403, "requesters and authors cannot approve",
         "ask another approver; to withdraw your own request, cancel it";
-    MayNotResolve = "MAY_NOT_RESOLVE", 403, "another person has to say it",
-        "have someone say what became of the step who did not ask for it";
+    MayNotResolve = "MAY_NOT_RESOLVE", 403, "another user must resolve this step",
+        "ask an operator who neither requested the step nor changed its inputs";
     OwnerUnknown = "OWNER_UNKNOWN", 403, "nobody can vouch for the owner later",
         "create it with a token of the principals file: the others say who somebody is only while they last";
     TokenInvalid = "TOKEN_INVALID", 403, "not the token of this step",

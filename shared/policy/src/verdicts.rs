@@ -12,12 +12,23 @@ use contracts::facts::{Amount, Facts, StepFacts, StepVerdict};
 /// The number of verdicts that are kept. Each new step is compared with all of them.
 const KEPT_MAX: usize = 64;
 
+/// The same for verdicts that depend on the time or on a budget. They are only requested again at once, after a
+/// conflict with another writer, and must not displace the others.
+const MOMENTARY_MAX: usize = 8;
+
 /// The largest entry, in bytes of JSON. Some of its texts are as long as their authors liked.
 const BYTES_MAX: usize = 8 * 1024;
 
 /// The verdicts of one bundle. A verdict that is found here equals a new judgement.
 #[derive(Debug, Default)]
-pub(crate) struct Verdicts(Mutex<Vec<Arc<Kept>>>);
+pub(crate) struct Verdicts {
+    lasting: Recent,
+    momentary: Recent,
+}
+
+/// Entries in the order of their last use.
+#[derive(Debug, Default)]
+struct Recent(Mutex<Vec<Arc<Kept>>>);
 
 #[derive(Debug)]
 struct Kept {
@@ -68,14 +79,15 @@ impl Verdicts {
         dynamic: bool,
         judge: impl FnOnce() -> StepVerdict,
     ) -> StepVerdict {
-        if let Some(kept) = self.find(plan, moved, step, dynamic) {
+        let (recent, most) = if step.are_momentary() {
+            (&self.momentary, MOMENTARY_MAX)
+        } else {
+            (&self.lasting, KEPT_MAX)
+        };
+        if let Some(kept) = recent.find(plan, moved, step, dynamic) {
             return kept.verdict.clone();
         }
         let verdict = judge();
-        if step.are_momentary() {
-            // Nobody asks the same again, and it would take the place of a verdict that is of use.
-            return verdict;
-        }
         let kept = Arc::new(Kept {
             plan: Facts {
                 version: plan.version,
@@ -93,14 +105,16 @@ impl Verdicts {
             verdict: verdict.clone(),
         });
         if kept.is_small() {
-            self.with(|all| {
-                all.truncate(KEPT_MAX - 1);
+            recent.with(|all| {
+                all.truncate(most - 1);
                 all.insert(0, kept);
             });
         }
         verdict
     }
+}
 
+impl Recent {
     fn find(
         &self,
         plan: &Facts,

@@ -179,6 +179,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later do not reopen a step that feeds a write with an unknown outcome.
+    pub(crate) const fn keep_inputs_while_unknown(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later reject a correction that misspells a field, even if the schema accepts any field.
     pub(crate) const fn reject_misspelt_corrections(self) -> bool {
         self.0 >= 3

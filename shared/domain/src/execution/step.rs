@@ -61,6 +61,8 @@ pub struct Step {
     pub earlier_outputs: Option<Arc<BTreeMap<StepId, Arc<Value>>>>,
     /// How often an operator had it repeated although it may have taken effect.
     pub unknown_effects: u32,
+    /// The number of its attempts when that was first requested.
+    pub repeated_after: Option<u32>,
     /// The time at which it last completed.
     pub completed_at: Option<Timestamp>,
     /// True if an approver rejected this compensation step.
@@ -261,6 +263,7 @@ impl Step {
             earlier_effects: Vec::new(),
             earlier_outputs: None,
             unknown_effects: 0,
+            repeated_after: None,
             completed_at: None,
             is_rejected: false,
             generation: 0,

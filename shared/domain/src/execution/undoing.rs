@@ -207,7 +207,7 @@ impl Step {
     pub(crate) fn left_by_repetition(&self, id: &StepId) -> Option<String> {
         let what = if !self.earlier_effects.is_empty() {
             "also completed in an earlier run"
-        } else if self.unknown_effects > 0 {
+        } else if self.repeated_after.is_some_and(|it| self.attempts > it) {
             "was repeated after an unknown outcome and may have taken effect twice"
         } else {
             return None;

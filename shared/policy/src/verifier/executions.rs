@@ -29,8 +29,9 @@ use super::{
 };
 use crate::{ENGINE_VERSION, engine::Engine, facts, judge};
 
-/// The most verdicts in one decision. If another writer comes first, they are all evaluated again.
-const VERDICTS_AT_ONCE: usize = 32;
+/// The most verdicts in one decision. The executor reacts to the first one, and the rest are evaluated again after
+/// that conflict, so a larger batch mostly wastes work.
+const VERDICTS_AT_ONCE: usize = 3;
 
 /// The next events of an execution, and those of its budgets.
 #[derive(Debug)]

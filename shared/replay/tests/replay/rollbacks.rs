@@ -461,3 +461,41 @@ async fn advice_warns_that_a_plain_retry_resumes_the_plan_only_if_it_does() {
         );
     }
 }
+
+#[tokio::test]
+async fn the_source_of_a_payment_with_an_unknown_outcome_is_not_repeated() {
+    let quoted = eur(json!({ "$from": "/steps/quote/output/minor" }));
+    for (payment, refund) in [(&quoted, &eur(2000)), (&eur(2000), &quoted)] {
+        let steps = json!([
+            { "id": "quote", "uses": "shop/look", "with": {} },
+            { "id": "pay", "uses": "shop/charge", "needs": ["quote"], "with": payment,
+              "compensate": { "uses": "shop/refund", "with": refund } },
+        ]);
+        let worker = completing(&[]).answers("quote", eur(2000)).times_out("pay");
+        let mut shop = Shop::open(OPEN, json!({}), steps, worker).await;
+        shop.reject("pay-undo", "grace").await;
+        let again = shop
+            .retry_confirming(Some("quote"), Some("pay"), json!({}))
+            .await;
+        assert!(
+            matches!(again, Err(Rejection::FeedsUnknownOutcome { .. })),
+            "{again:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_repetition_that_was_rejected_is_not_reported_as_a_second_effect() {
+    let worker = completing(&["pay-undo"]).times_out("pay");
+    let mut shop = Shop::open(CHARGES_APPROVED, json!({}), refundable(), worker).await;
+    shop.approve("pay", "grace").await.unwrap();
+    shop.reject("pay-undo", "grace").await;
+    shop.retry_confirming(None, Some("pay"), json!({}))
+        .await
+        .unwrap();
+    shop.reject("pay", "grace").await;
+    shop.approve("pay-undo", "grace").await.unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "failed compensated");
+    assert_eq!(incidents(&shop).await, [""; 0]);
+    shop.assert_replays().await;
+}

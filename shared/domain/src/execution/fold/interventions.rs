@@ -346,6 +346,7 @@ fn is_repeated_by_worker(run: &Run, id: &StepId, event: &RetryRequested) -> bool
 fn counted_again(mut step: Step) -> Step {
     step.reservations.consume();
     step.unknown_effects += 1;
+    step.repeated_after.get_or_insert(step.attempts);
     step.needs_verdict = true;
     step
 }

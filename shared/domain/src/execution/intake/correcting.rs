@@ -27,6 +27,7 @@ use crate::{
     catalogue::Catalogue,
     compile,
     execution::{
+        effective::all_sources,
         state::{Known, Run, Stage},
         step::StepState,
     },
@@ -93,6 +94,9 @@ pub fn retry_changed(
         Some(from) if compensations.is_empty() => done_after(run, from)?,
         Some(_) | None => BTreeSet::new(),
     };
+    if known.rules.keep_inputs_while_unknown() {
+        check_inputs_stay(run, &again)?;
+    }
     let facts = &run.judged.verdict.facts.steps;
     let changes_something = |id: &&&StepId| {
         let is_done = run
@@ -135,6 +139,34 @@ pub fn retry_changed(
     }
     events.append(&mut requested);
     Ok(events)
+}
+
+/// Checks that no reopened step feeds a write with an unknown outcome, or its compensation. The write would be
+/// repeated under the same idempotency key with other inputs, and the compensation might not match what happened.
+fn check_inputs_stay(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
+    let (plan, facts) = (&run.judged.compiled.plan, &run.judged.verdict.facts.steps);
+    for step in &plan.steps {
+        let id = step.undoes.as_ref().unwrap_or(&step.id);
+        let is_unknown = run.steps.get(id).is_some_and(|it| !it.doubts.is_empty());
+        let is_write = facts.get(id).is_none_or(|it| it.effect != Effect::Read);
+        let is_corrected = run
+            .steps
+            .get(&step.id)
+            .is_some_and(|it| it.corrected.is_some());
+        if !is_unknown || !is_write || is_corrected {
+            continue;
+        }
+        if let Some(source) = all_sources(plan, step)
+            .into_iter()
+            .find(|it| reopened.contains(it))
+        {
+            return Err(Rejection::FeedsUnknownOutcome {
+                input: source,
+                step: id.clone(),
+            });
+        }
+    }
+    Ok(())
 }
 
 /// Derives one of the events before a retry again, for replay.

@@ -120,6 +120,11 @@ pub enum Rejection {
          completed step needs `from`, and an unknown outcome must be resolved first"
     )]
     NotToCorrect(StepId),
+    #[error(
+        "step `{step}` has an unknown outcome, and repeating `{input}` could change its inputs or those of its \
+         compensation: first resolve `{step}` without resuming (`--no-resume`)"
+    )]
+    FeedsUnknownOutcome { input: StepId, step: StepId },
     #[error("the inputs do not fit the action; the findings say why")]
     InputsInvalid(Vec<Finding>),
     #[error("nothing is in doubt about step `{0}`, and it has not failed")]
@@ -200,7 +205,9 @@ impl Rejection {
             | Self::Undone(_)
             | Self::NothingToCompensate(_)
             | Self::Collected => "RETRY_NOT_PERMITTED",
-            Self::MayHaveBeenDone(_) | Self::WasDone(_) => "MAY_HAVE_BEEN_DONE",
+            Self::MayHaveBeenDone(_) | Self::WasDone(_) | Self::FeedsUnknownOutcome { .. } => {
+                "MAY_HAVE_BEEN_DONE"
+            }
             Self::NothingToResolve(_) => "NOTHING_TO_RESOLVE",
             Self::AlreadyResolved { .. } => "ALREADY_RESOLVED",
             Self::AlreadySignalled { .. } => "ALREADY_SIGNALLED",
