@@ -7,6 +7,7 @@ use contracts::{
     event::{Event, EventName},
     events::executor::{ExecutionFailed, StepBlocked},
     events::host::IncidentRaised,
+    events::planner::PlanRejected,
     facts::Amount,
     ids::{
         ActionName, BlockId, EventId, ExecutionId, PrincipalId, SkillKey, StepId, WorkspaceId,
@@ -15,9 +16,10 @@ use contracts::{
     notice::Happening,
     operations::approval::{EarlierEffect, InputChange},
     plan::RiskTier,
+    problem::Code,
     record::Recorded,
     time::Timestamp,
-    wording::{count, money, plain},
+    wording::{count, money, plain, without_quoted},
 };
 use domain::{
     execution::{Execution, Known},
@@ -112,7 +114,7 @@ impl Notice {
             at,
             workspace: workspace.clone(),
             title,
-            why: shortened(why),
+            why: shortened(&without_quoted(why)),
             url: None,
             requested_by: None,
             expires_at: None,
@@ -200,6 +202,7 @@ pub fn compose(
     let told = match &event.event {
         Event::StepBlocked(blocked) => waits(happening, workspace, blocked, state().known()?, now)?,
         Event::ExecutionFailed(failed) => failure(workspace, failed, state().known()),
+        Event::PlanRejected(rejected) => rejected_run(workspace, rejected, state().known()?)?,
         Event::IncidentRaised(raised) => incident(workspace, raised),
         _ => return None,
     };
@@ -293,6 +296,24 @@ fn failure(workspace: &WorkspaceId, failed: &ExecutionFailed, known: Option<&Kno
         code: Some(code.to_owned()),
         ..Notice::new(workspace, failed.failed_at, title, why)
     }
+}
+
+/// Reports the rejected plan of a scheduled run. Returns `None` for any other, whose submitter receives the error.
+fn rejected_run(workspace: &WorkspaceId, rejected: &PlanRejected, known: &Known) -> Option<Notice> {
+    let schedule = &known.intent.schedule.as_ref()?.id;
+    let title = format!("A run of schedule `{schedule}` was rejected");
+    let why = record(known).failure.and_then(|it| it.message);
+    Some(Notice {
+        requested_by: Some(known.intent.actor.id.clone()),
+        execution_id: Some(known.id),
+        code: Some(Code::PlanRejected.as_str().to_owned()),
+        ..Notice::new(
+            workspace,
+            rejected.rejected_at,
+            title,
+            why.as_deref().unwrap_or("its plan was rejected"),
+        )
+    })
 }
 
 fn incident(workspace: &WorkspaceId, raised: &IncidentRaised) -> Notice {

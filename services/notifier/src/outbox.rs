@@ -36,6 +36,9 @@ use crate::{
 /// The time after which nobody waits for an answer any more.
 const ANSWER_WITHIN_MS: u64 = 60 * 1000;
 
+/// The first rules version whose rejected runs are reported. Otherwise an upgrade would report all earlier ones.
+const NOTIFIES_REJECTIONS: u32 = 3;
+
 pub struct Outbox {
     pub(super) destinations: Destinations,
     pub(super) console: Option<Console>,
@@ -117,6 +120,17 @@ impl Outbox {
             Event::ExecutionFailed(failed) if failed.error_code != FailureCode::Cancelled => {
                 tell(host, event, Happening::ExecutionFailed, notices).await?;
             }
+            Event::PlanRejected(rejected)
+                if rejected.is_final && rejected.rules >= NOTIFIES_REJECTIONS =>
+            {
+                let is_wanted = notices
+                    .told(Happening::ExecutionFailed, event.time())
+                    .next()
+                    .is_some();
+                if is_wanted && is_scheduled(&history(host, &event.subject.aggregate).await?) {
+                    tell(host, event, Happening::ExecutionFailed, notices).await?;
+                }
+            }
             Event::IncidentRaised(_) => {
                 tell(host, event, Happening::IncidentRaised, notices).await?;
             }
@@ -189,6 +203,11 @@ impl Outbox {
         let (version, cause) = (Some(event.version()), Some(event.id()));
         report::store(host, workspace, version, cause, &[stands]).await
     }
+}
+
+fn is_scheduled(history: &[Recorded]) -> bool {
+    let first = history.first().map(|it| &it.event);
+    matches!(first, Some(Event::IntentReceived(intent)) if intent.schedule.is_some())
 }
 
 fn fate(sent: &Result<(), SendError>) -> Fate {

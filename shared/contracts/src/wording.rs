@@ -49,6 +49,31 @@ pub fn plain(text: &str) -> String {
     shown
 }
 
+/// Quotes a value from a request in a reason, so that [`without_quoted`] finds its end.
+pub fn quoted(value: &str) -> String {
+    format!("“{}”", value.replace(['“', '”'], "\""))
+}
+
+/// Replaces the values that a reason quotes from a request, because they may be personal data. Such a quotation
+/// follows a colon, `spell`, or `for` and the name of an input. A worker's error message is kept.
+pub fn without_quoted(reason: &str) -> String {
+    let (mut kept, mut rest) = (String::new(), reason);
+    while let Some((before, after)) = rest.split_once('“') {
+        let mut words = before.split_whitespace().rev();
+        let (last, previous) = (words.next().unwrap_or_default(), words.next());
+        let is_value =
+            previous == Some("for") || last == "spell" || (last.ends_with(':') && last != "was:");
+        kept.push_str(before);
+        kept.push('“');
+        rest = after;
+        if is_value {
+            kept.push_str("…”");
+            rest = after.split_once('”').map_or("", |(_, rest)| rest);
+        }
+    }
+    kept + rest
+}
+
 /// The number of letters to change, remove or add to turn one text into the other.
 pub fn slips(one: &str, other: &str) -> usize {
     let mut row: Vec<usize> = (0..=other.len()).collect();

@@ -27,6 +27,7 @@ mod contracts {
     mod samples;
     mod schemas;
     mod subjects;
+    mod wording;
 
     /// A failure is printed with its input; no file is kept beside the tests.
     fn properties() -> proptest::test_runner::Config {

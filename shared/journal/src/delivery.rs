@@ -139,6 +139,7 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
                 &[
                     EventName::StepBlocked,
                     EventName::ExecutionFailed,
+                    EventName::PlanRejected,
                     EventName::IncidentRaised,
                 ],
             ),

@@ -95,7 +95,12 @@ impl Receiver {
     }
 
     pub async fn next(&mut self) -> Hook {
-        let next = timeout(WITHIN, self.hooks.recv()).await;
+        self.next_after(Duration::ZERO).await
+    }
+
+    /// The next request, which may not be due before `delay` has passed.
+    pub async fn next_after(&mut self, delay: Duration) -> Hook {
+        let next = timeout(delay + WITHIN, self.hooks.recv()).await;
         next.expect("no message came").unwrap()
     }
 

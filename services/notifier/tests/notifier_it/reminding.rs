@@ -1,12 +1,12 @@
-//! Reminders before the expiry, and escalations.
+//! Notices that are due later: reminders, escalations and scheduled runs.
 
-use std::fs;
+use std::{fs, time::Duration};
 
 use serde_json::json;
 
 use crate::{
     receivers::{Hook, Mood, Receiver},
-    told::{Told, webhook},
+    told::{HELLO, Told, webhook},
 };
 
 /// A vote must come within ten seconds, and people are reminded after half of that time.
@@ -108,4 +108,28 @@ async fn a_notice_is_tried_beyond_a_day_while_its_step_waits() {
     while sent_ms(&desk.next().await) < sent_ms(&first) + TWO_DAYS_MS {}
     // That try has failed two days after the event, and another one follows.
     assert_eq!(desk.next().await.id(), first.id());
+}
+
+#[tokio::test]
+async fn a_denied_plan_is_reported_only_if_a_schedule_submitted_it() {
+    let mut desk = Receiver::new(Mood::Takes);
+    let told = Told::up(&json!({ "desk": webhook(&desk) }), &[]).await;
+    let policy = r#"@id("never") @reason("no greetings")
+forbid (principal, action, resource == SkillAction::"core.echo/echo");"#;
+    activate(&told, policy);
+    let intent = ["Say hello", "--draft", HELLO];
+    told.world
+        .type_in(&[&["intent", "submit"], &intent[..]].concat());
+    let schedule = ["schedule", "create", "greeting", "--cron", "* * * * *"];
+    told.world.ask(&[&schedule[..], &intent].concat());
+
+    let notice = desk.next_after(Duration::from_mins(1)).await.verified();
+    assert_eq!(notice["type"], "execution.failed");
+    let data = &notice["data"];
+    assert_eq!(data["title"], "A run of schedule `greeting` was rejected");
+    assert_eq!(data["code"], "PLAN_REJECTED");
+    assert!(
+        data["why"].as_str().unwrap().contains("no greetings"),
+        "{data}"
+    );
 }

@@ -6,7 +6,7 @@ use contracts::{
     bundle::Bundle,
     facts::{Actor, StepFacts},
     limit::{Limit, LimitStanding, Window},
-    wording::{count, money, plain},
+    wording::{count, money, plain, quoted},
 };
 
 use super::{ACTOR, CURRENCY, SKILL};
@@ -76,7 +76,7 @@ fn standing(
             ACTOR => format!(" of `{value}`"),
             SKILL => format!(" with `{value}`"),
             CURRENCY => format!(" in {value}"),
-            input => format!(" for {input} “{value}”"),
+            input => format!(" for {input} {}", quoted(&value)),
         })
     });
     let by: String = by.collect();

@@ -154,7 +154,10 @@ fn spelt(run: &str) -> String {
         .collect();
     let count = run.chars().count();
     if text.chars().count() >= LETTERS_MIN {
-        format!("{count} characters that nobody sees, which spell “{text}”")
+        format!(
+            "{count} characters that nobody sees, which spell {}",
+            contracts::wording::quoted(&text)
+        )
     } else {
         format!("{count} characters that nobody sees")
     }
