@@ -5,6 +5,7 @@
 //!
 //! * [`window`]: hours, days and months in a time zone
 //! * [`past`]: past steps in the limits of another bundle
+//! * [`restarts`]: budgets that a new bundle would restart at zero
 //! * `check`: the faults of what a bundle says of limits, and its part of the schema
 //! * `context`: what Cedar sees of limits
 //! * [`told`]: limits in words
@@ -12,6 +13,7 @@
 pub(crate) mod check;
 pub(crate) mod context;
 pub mod past;
+pub mod restarts;
 pub mod told;
 pub mod window;
 

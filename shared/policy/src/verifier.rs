@@ -10,7 +10,7 @@
 mod claims;
 pub mod executions;
 pub(crate) mod forecast;
-mod ledger;
+pub(crate) mod ledger;
 mod payments;
 
 use std::{

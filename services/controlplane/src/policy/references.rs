@@ -5,7 +5,11 @@ use std::{collections::BTreeSet, time::Duration};
 
 use contracts::{bundle::Bundle, operations::action::ActionSummary, wording::slips};
 use domain::skill::part_number;
-use policy::{engine::Engine, limits::BUILT_IN_KEYS};
+use host::clock::{Ambient as _, System};
+use policy::{
+    engine::Engine,
+    limits::{BUILT_IN_KEYS, restarts},
+};
 
 use crate::{api::Api, mcp::catalogue, session::Global};
 
@@ -40,8 +44,21 @@ async fn installed(api: &Api) -> Option<Vec<ActionSummary>> {
     }
 }
 
-/// One warning for each rule that can never match.
+/// The warnings about a bundle that may replace the active one: budgets that would restart, and rules that can
+/// never match.
 pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if !bundle.limits.is_empty()
+        && let Ok(active) = super::get(api, None, None).await
+    {
+        warnings = restarts::warnings(&active.bundle, bundle, System.now());
+    }
+    warnings.extend(unmatched(api, bundle).await);
+    warnings
+}
+
+/// One warning for each rule that can never match.
+async fn unmatched(api: &Api, bundle: &Bundle) -> Vec<String> {
     let Ok(engine) = Engine::load(bundle) else {
         return Vec::new();
     };
@@ -137,10 +154,10 @@ fn omitted_parts(named: &BTreeSet<(String, String)>, skills: &BTreeSet<&str>) ->
     warnings
 }
 
-/// The same warnings for the active policy.
+/// The rules of the active policy that can never match.
 pub async fn of_active(api: &Api) -> Vec<String> {
     match super::get(api, None, None).await {
-        Ok(active) => warnings(api, &active.bundle).await,
+        Ok(active) => unmatched(api, &active.bundle).await,
         Err(_) => Vec::new(),
     }
 }

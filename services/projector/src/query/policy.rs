@@ -13,7 +13,7 @@ use contracts::{
     canonical::Digest,
     event::Event,
     events::verifier::{PlanVerified, StepJudged},
-    facts::{ApprovalRule, Facts},
+    facts::{ApprovalRule, Facts, StepFacts},
     ids::StepId,
     operations::policy::{DecidingPolicy, ExplainInput, ExplainOutput},
     position::{Position, Positions, StreamId},
@@ -135,6 +135,18 @@ fn second_verdicts(events: &[Recorded]) -> BTreeMap<&StepId, &StepJudged> {
         }
     }
     last
+}
+
+/// The time at which a bundle with budgets or office hours would have evaluated a step last. That is just before its
+/// start, unless the recorded verdict was already such an evaluation.
+fn evaluated_at(
+    facts: &StepFacts,
+    judged_at: Timestamp,
+    started_at: Option<Timestamp>,
+) -> Timestamp {
+    started_at
+        .filter(|_| !facts.are_momentary())
+        .unwrap_or(judged_at)
 }
 
 /// Returns when each step first started since the plan was judged.

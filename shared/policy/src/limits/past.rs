@@ -2,11 +2,18 @@
 //!
 //! A limit depends on everything that counted before, and that depends on the bundle. So the steps are gone
 //! through in the order in which they were judged, and each counts if the bundle would have let it start.
+//!
+//! Only the last verdict on each step is known here, which omits repetitions. A budget that the active
+//! bundle also had therefore keeps its recorded totals, until the new bundle would have counted a step differently.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use contracts::{
     bundle::Bundle,
+    canonical::Digest,
     facts::{Facts, StepFacts},
     ids::{ExecutionId, StepId},
     limit::{LimitStanding, Window},
@@ -16,7 +23,11 @@ use contracts::{
 use domain::execution::steps::Leave;
 
 use super::window;
-use crate::{engine::Engine, judge, verifier::forecast::Forecast};
+use crate::{
+    engine::Engine,
+    judge,
+    verifier::{forecast::Forecast, ledger::counts_in},
+};
 
 /// A step as the record has it.
 #[derive(Debug, Clone)]
@@ -29,6 +40,21 @@ pub struct PastStep {
     pub at: Timestamp,
     pub was: Verdict,
     pub has_started: bool,
+    /// The budgets that its last verdict reserved a share of.
+    pub counted: BTreeSet<String>,
+}
+
+impl PastStep {
+    /// Who would have let the step start under this verdict. Approvers are assumed to vote as they did, and a step
+    /// that only policy kept from starting would have started.
+    fn leave(&self, verdict: Verdict) -> Option<Leave> {
+        let was_prevented = self.was > Verdict::Autonomous && self.plan.mode != Mode::Observe;
+        match verdict {
+            Verdict::Autonomous if self.has_started || was_prevented => Some(Leave::Policy),
+            Verdict::Assist if self.has_started => Some(Leave::People),
+            Verdict::Autonomous | Verdict::Assist | Verdict::Blocked => None,
+        }
+    }
 }
 
 /// How each step would have stood in the limits that cover it.
@@ -49,6 +75,9 @@ pub fn span(bundle: &Bundle, from: Timestamp, to: Timestamp) -> Option<(Timestam
 pub fn standings(engine: &Engine, mut steps: Vec<PastStep>) -> Standings {
     steps.retain(|step| engine.covering(&step.facts).next().is_some());
     steps.sort_by(|a, b| (a.at, a.execution, &a.id).cmp(&(b.at, b.execution, &b.id)));
+    order_by_reservation(&mut steps);
+    let recorded = steps.iter().flat_map(|step| step.facts.limits.values());
+    let mut unchanged: BTreeSet<Digest> = recorded.filter_map(|it| Some(it.source?.id)).collect();
     let mut forecast = Forecast::default();
     let mut standings = Standings::new();
     for step in steps {
@@ -58,23 +87,56 @@ pub fn standings(engine: &Engine, mut steps: Vec<PastStep>) -> Standings {
             limits: BTreeMap::new(),
             ..step.facts.clone()
         };
-        let facts = forecast.predict(engine, &plan.actor, unlimited, *at);
-        let verdict = judge::judge_finally(engine, plan, &step.id, &facts);
-        // People who agreed are taken to agree again. What only policy kept from starting would have started.
-        let leave = match verdict.verdict {
-            Verdict::Autonomous if step.has_started => Some(Leave::Policy),
-            Verdict::Autonomous if step.was > Verdict::Autonomous && plan.mode != Mode::Observe => {
-                Some(Leave::Policy)
+        let mut facts = forecast.predict(engine, &plan.actor, unlimited, *at);
+        let slots: Vec<_> = engine.slots(&plan.actor, &step.facts, *at).collect();
+        for (slot, _) in &slots {
+            let recorded = step.facts.limits.get(&slot.name);
+            let recorded = recorded.filter(|it| {
+                it.window == slot.window && it.source.is_none_or(|it| it.id == slot.digest)
+            });
+            if let Some(recorded) = recorded.filter(|_| unchanged.contains(&slot.digest)) {
+                facts.limits.insert(slot.name.clone(), recorded.clone());
             }
-            Verdict::Assist if step.has_started => Some(Leave::People),
-            Verdict::Autonomous | Verdict::Assist | Verdict::Blocked => None,
-        };
+        }
+        let verdict = judge::judge_finally(engine, plan, &step.id, &facts);
+        let leave = step.leave(verdict.verdict);
+        for (slot, limit) in &slots {
+            let counts = leave.is_some_and(|it| counts_in(limit, it));
+            let did_count = step.counted.contains(&slot.name);
+            // The limit's definition decides whether it covers the step, and whether approved steps count.
+            let was_covered = step.facts.limits.contains_key(&slot.name);
+            let is_same_verdict = verdict.verdict == step.was && leave != Some(Leave::People);
+            if !(was_covered && is_same_verdict) && counts != did_count {
+                unchanged.remove(&slot.digest);
+            }
+        }
         if let Some(leave) = leave {
             forecast.assume(engine, &plan.actor, &facts, *at, leave);
         }
         standings.insert((step.execution, step.id), facts.limits);
     }
     standings
+}
+
+/// Reorders the steps of each budget among themselves, by the version of the budget that their verdicts cite.
+fn order_by_reservation(steps: &mut [PastStep]) {
+    let mut budgets: BTreeMap<Digest, Vec<(usize, u64, PastStep)>> = BTreeMap::new();
+    for (position, step) in steps.iter().enumerate() {
+        if let Some(source) = step.facts.limits.values().find_map(|it| it.source) {
+            let budget = budgets.entry(source.id).or_default();
+            budget.push((position, source.version, step.clone()));
+        }
+    }
+    for mut budget in budgets.into_values() {
+        let positions: Vec<usize> = budget.iter().map(|it| it.0).collect();
+        // A step that reserved nothing cites the version of the reservation before it.
+        budget.sort_by_key(|(_, version, step)| (*version, step.counted.is_empty()));
+        for (position, (.., step)) in positions.into_iter().zip(budget) {
+            if let Some(place) = steps.get_mut(position) {
+                *place = step;
+            }
+        }
+    }
 }
 
 impl Engine {

@@ -65,7 +65,11 @@ impl Forecast {
                 .get(&slot.name)
                 .filter(|_| counts_in(limit, leave))
             {
-                self.0.insert(slot.digest, standing.tally.clone());
+                // Recorded totals may arrive out of order.
+                let total = self.0.entry(slot.digest).or_default();
+                if total.count <= standing.tally.count {
+                    total.clone_from(&standing.tally);
+                }
             }
         }
     }

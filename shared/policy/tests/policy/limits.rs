@@ -1,15 +1,25 @@
 //! Limits over time, visible inputs and the time of day: what a bundle may say of them, and what policies see.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use contracts::{
     bundle::Bundle,
+    canonical::Digest,
     facts::{Amount, Facts},
-    limit::{InputValue, LimitStanding, LocalTime, Tally},
-    plan::Plan,
+    limit::{BudgetVersion, InputValue, LimitStanding, LocalTime, Tally},
+    plan::{Plan, Verdict},
+    time::Timestamp,
 };
 use expect_test::{Expect, expect};
-use policy::{engine::Engine, judge::judge_plan, limits::told, shipped};
+use policy::{
+    engine::Engine,
+    judge::judge_plan,
+    limits::{
+        past::{PastStep, standings},
+        told,
+    },
+    shipped,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -403,4 +413,108 @@ when { context has inputs.pieces && context.inputs.pieces <= 3 };"#;
     ];
     let verdicts = verdicts.map(contracts::plan::Verdict::as_str);
     expect!["autonomous blocked autonomous blocked blocked blocked"].assert_eq(&verdicts.join(" "));
+}
+
+/// Three refunds of 90 EUR that reserved their shares in the reverse order of their timestamps, under a rule that
+/// allowed two.
+fn concurrent_refunds() -> Vec<PastStep> {
+    let plan = Arc::new(facts("do it", &plan(&[refund("a")])));
+    let budget = [
+        "limit",
+        "refunds",
+        "1970-01-01",
+        "actor",
+        plan.actor.id.as_str(),
+    ];
+    let past = |position: u32| {
+        let (id, mut facts) = plan.steps.clone().pop_first().unwrap();
+        let tally = (0..position).fold(Tally::default(), |sum, _| sum.plus(&facts.share()));
+        let source = BudgetVersion {
+            id: Digest::of_parts(budget.map(str::as_bytes)),
+            version: position.into(),
+        };
+        let standing = LimitStanding {
+            window: "1970-01-01".to_owned(),
+            tally,
+            source: Some(source),
+        };
+        facts.limits.insert("refunds".to_owned(), standing);
+        let has_started = position <= 2;
+        PastStep {
+            execution: format!("0198f3a0-0000-7000-8000-00000000000{position}")
+                .parse()
+                .unwrap(),
+            id,
+            plan: Arc::clone(&plan),
+            facts,
+            at: Timestamp::from_millis(10 - i64::from(position)),
+            was: if has_started {
+                Verdict::Autonomous
+            } else {
+                Verdict::Assist
+            },
+            has_started,
+            counted: has_started
+                .then(|| "refunds".to_owned())
+                .into_iter()
+                .collect(),
+        }
+    };
+    (1..=3).map(past).collect()
+}
+
+#[test]
+fn a_simulation_keeps_recorded_totals_until_the_new_bundle_counts_differently() {
+    let mut automatic = a_day();
+    automatic["limits"]["refunds"]["autonomous"] = json!(true);
+    for (most, expected) in [
+        ("18000", [1, 2, 3]),
+        ("90000", [1, 2, 3]),
+        ("9000", [1, 2, 2]),
+    ] {
+        let bundle = limiting(&REFUNDS.replace("50000", most), &automatic);
+        let all = standings(&engine(&bundle), concurrent_refunds());
+        let counts: Vec<_> = all.values().map(|it| it["refunds"].tally.count).collect();
+        assert_eq!(counts, expected, "at most {most}");
+    }
+}
+
+#[test]
+fn a_change_that_restarts_a_budget_is_reported() {
+    let active = limiting(REFUNDS, &a_day());
+    let limit = |name: &str, field: &str, value: Value| {
+        let mut limit = a_day()["limits"]["refunds"].clone();
+        limit[field] = value;
+        json!({ "limits": { name: limit } })
+    };
+    let zone = |name: &str| json!({ "timeZone": name, "limits": a_day()["limits"] });
+    for (change, cause) in [
+        (a_day(), None),
+        (limit("refunds", "autonomous", json!(true)), None),
+        (limit("other", "of", json!(["shop"])), None),
+        (zone("Europe/Berlin"), None),
+        (
+            zone("Pacific/Auckland"),
+            Some("from the window 1970-01-01 to 1970-01-02"),
+        ),
+        (limit("refunds", "per", json!("month")), Some("`per`")),
+        (limit("refunds", "by", json!([])), Some("`by`")),
+        (
+            limit("refunds", "exactKeys", json!(true)),
+            Some("`exactKeys`"),
+        ),
+        (
+            limit("renamed", "per", json!("day")),
+            Some("replaces `refunds`"),
+        ),
+    ] {
+        let afternoon = Timestamp::from_millis(15 * 60 * 60 * 1000);
+        let found =
+            policy::limits::restarts::warnings(&active, &limiting(REFUNDS, &change), afternoon);
+        assert_eq!(found.len(), usize::from(cause.is_some()), "{change}");
+        assert!(
+            found.concat().contains(cause.unwrap_or_default()),
+            "{found:?}"
+        );
+    }
 }

@@ -23,7 +23,7 @@ use policy::{
 };
 use tokio::task::spawn_blocking;
 
-use super::{last_verdict, second_verdicts, starts};
+use super::{evaluated_at, last_verdict, second_verdicts, starts};
 use crate::{
     api::{Api, unreadable},
     database::read::{
@@ -192,9 +192,13 @@ fn steps_of(execution: &OnRecord) -> Vec<PastStep> {
             id: id.clone(),
             plan: Arc::clone(&plan),
             facts: facts.clone(),
-            at: start.unwrap_or(at),
+            at: evaluated_at(facts, at, start),
             was: was.verdict,
             has_started: start.is_some(),
+            counted: second
+                .get(id)
+                .map(|it| it.counts.clone())
+                .unwrap_or_default(),
         })
     });
     steps.collect()

@@ -25,7 +25,7 @@ use policy::{
 };
 use tokio::time::Instant;
 
-use super::{again, last_verdict, limited::Limited, second_verdicts, starts};
+use super::{again, evaluated_at, last_verdict, limited::Limited, second_verdicts, starts};
 use crate::{
     api::{Api, unreadable},
     database::read::{
@@ -187,7 +187,7 @@ impl Trial<'_> {
                 Some(second) => (&second.facts, second.judged_at, second.policy_version),
                 None => (&*first, verified.verified_at, verified.policy_version),
             };
-            let at = started.get(id).copied().unwrap_or(at);
+            let at = evaluated_at(step, at, started.get(id).copied());
             let Some(step) = self.given_then((execution, id), step.clone(), at, policy) else {
                 return Some(Err(
                     "too much happened in the hour, day or month of its limits to tell how it stood",
