@@ -17,9 +17,11 @@ use contracts::{
         },
         trace::TraceEntry,
     },
+    plan::Status,
     position::Positions,
     problem::Code,
     registry::OperationName,
+    wording::count,
 };
 use domain::binding::{self, Forms};
 use host::clock::{Ambient as _, System};
@@ -102,9 +104,16 @@ pub async fn approve(approve: Approve, global: &Global) -> Result<(), Failure> {
     let screen = session.screen;
     let mut votes = ballot.approval.votes.iter();
     let is_repeated = votes.any(|vote| vote.by == session.api.principal);
+    let given = ballot.approval.votes.len() + usize::from(!is_repeated);
+    let missing = u64::from(ballot.approval.quorum).saturating_sub(given as u64);
+    let pending = if missing > 0 && output.status == Status::Blocked {
+        format!(": the step needs {}", count(missing, "more vote"))
+    } else {
+        String::new()
+    };
     screen.answer(&output, || {
         format!(
-            "{}  execution {}",
+            "{}  execution {}{pending}",
             screen.good(if is_repeated {
                 "already approved by you"
             } else {
@@ -163,6 +172,15 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
             }
             Err(failure) => return Err(failure),
         }
+    }
+    let open = open_approvals(found.execution.steps.as_deref().unwrap_or_default());
+    let others = open.filter(|(id, _)| !steps.contains(id)).count();
+    if others > 0 && !screen.is_json() {
+        screen.line(&format!(
+            "still pending, for other approvers: {}; `approvals --execution {} --all` lists them",
+            count(others as u64, "step"),
+            approve.execution
+        ));
     }
     if refused > 0 {
         return Err(Failure::Unsuccessful(format!(

@@ -1,6 +1,9 @@
 //! `execution pause|resume|retry`: commands for the last run of an execution.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::{
+    collections::BTreeMap,
+    io::{self, IsTerminal as _, Write as _},
+};
 
 use contracts::{
     ids::{ExecutionId, RunId, StepId},
@@ -93,7 +96,7 @@ pub async fn retry(
     let inputs = match &inputs {
         Some(inputs) => {
             let value = InputText::argument(inputs, "--inputs")?.value()?;
-            let inputs = serde_json::from_value(value).map_err(|error| {
+            let inputs: BTreeMap<StepId, _> = serde_json::from_value(value).map_err(|error| {
                 Failure::Usage(format!(
                     "`--inputs` has an object for each step, such as `{{\"pay\": {{\"amount\": 20}}}}`: {error}"
                 ))
@@ -113,6 +116,15 @@ pub async fn retry(
         } else if !is_confirmed(screen, &[warning.to_owned()]) {
             return Err(Failure::Unsuccessful("not tried again".to_owned()));
         }
+    }
+    let is_step = |id: &StepId| failed.steps.iter().flatten().any(|it| it.id == *id);
+    if inputs
+        .iter()
+        .flat_map(BTreeMap::keys)
+        .any(|id| !is_step(id))
+    {
+        let hint = "`--inputs` maps step ids to inputs, such as `{\"pay\": {\"amount\": 20}}`";
+        screen.aside().note("hint", hint);
     }
     let mut input = RetryInput {
         run_id: run_of(&failed)?,
@@ -142,6 +154,8 @@ pub async fn retry(
         Err(refused) if is_in_doubt(&refused) => {
             let hint = if input.inputs.is_some() {
                 "repeat a completed step with `--confirm <step>`; resolve an unknown outcome before you change its inputs"
+            } else if failed.may_have_been_done.is_none() {
+                "repeat a completed step with `--confirm <step>`"
             } else {
                 "record what happened with `execution resolve`, or repeat a step with `--confirm <step>`"
             };

@@ -477,7 +477,7 @@ async fn an_effect_is_still_reported_after_its_repetition_was_cancelled() {
     })
     .await;
     assert!(
-        advice.contains("Completed and not undone: `a`."),
+        advice.contains("Completed and not undone: an earlier run of `a`."),
         "{advice}"
     );
 

@@ -227,7 +227,7 @@ impl<'a> EffectiveStep<'a> {
     }
 }
 
-fn sources(step: &PlanStep) -> BTreeSet<StepId> {
+pub(super) fn sources(step: &PlanStep) -> BTreeSet<StepId> {
     let bound = binding::find(&step.with);
     let references = bound
         .iter()

@@ -17,7 +17,7 @@ use contracts::{
 
 use super::{
     context::{Context, Read, Reason},
-    effective::all_sources,
+    effective::{all_sources, sources},
     held::Waiting,
     rules::Rules,
     state::{Known, Run, Stage, Stop},
@@ -171,6 +171,22 @@ impl Run {
         }
     }
 
+    /// Makes the compensations due again that were skipped while the output of `source` was unknown. One that an
+    /// approver rejected, or whose approval expired, stays skipped.
+    pub(super) fn restore_compensations(&mut self, source: &StepId) {
+        let plan = &self.judged.compiled.plan;
+        for planned in plan.steps.iter().filter(|it| it.undoes.is_some()) {
+            if let Some(step) = self.steps.get_mut(&planned.id)
+                && matches!(step.state, StepState::Skipped { .. })
+                && step.block.is_none()
+                && step.attempts == 0
+                && sources(planned).contains(source)
+            {
+                step.state = StepState::Pending;
+            }
+        }
+    }
+
     /// Records that a step was reversed.
     pub(super) fn mark_undone(&mut self, id: &StepId) {
         if let Some(step) = self.steps.get_mut(id) {
@@ -205,7 +221,8 @@ impl Run {
 impl Step {
     /// Describes the effects of earlier runs of the step `id`, which its compensation does not reverse.
     pub(crate) fn left_by_repetition(&self, id: &StepId) -> Option<String> {
-        let what = if !self.earlier_effects.is_empty() {
+        let to_reverse = usize::from(!self.undone && self.has_only_earlier_effects());
+        let what = if self.earlier_effects.len() > to_reverse {
             "also completed in an earlier run"
         } else if self.repeated_after.is_some_and(|it| self.attempts > it) {
             "was repeated after an unknown outcome and may have taken effect twice"

@@ -499,3 +499,40 @@ async fn a_repetition_that_was_rejected_is_not_reported_as_a_second_effect() {
     assert_eq!(incidents(&shop).await, [""; 0]);
     shop.assert_replays().await;
 }
+
+#[tokio::test]
+async fn a_compensation_that_lacked_an_output_runs_once_it_is_supplied() {
+    let refund = json!({ "uses": "shop/refund", "with": eur(json!({ "$from": "/steps/pay/output/minor" })) });
+    let pay = json!({ "id": "pay", "uses": "shop/charge", "needs": ["book"], "with": eur(4200), "compensate": refund });
+    let worker = completing(&["book", "book-undo", "pay-undo"]).times_out("pay");
+    let mut shop = Shop::open(OPEN, json!({}), json!([booking(), pay]), worker).await;
+    assert_eq!(
+        shop.statuses(&["pay-undo", "book-undo"]).await,
+        "stopping skipped blocked"
+    );
+    shop.cancel().await.unwrap();
+    shop.resolve("pay", Resolution::Done, "olga").await.unwrap();
+    assert_eq!(
+        shop.statuses(&["book", "pay"]).await,
+        "failed compensated compensated"
+    );
+    assert_eq!(incidents(&shop).await, [""; 0]);
+    shop.assert_replays().await;
+}
+
+#[tokio::test]
+async fn a_retry_that_is_half_stored_raises_no_incident() {
+    let policy = r#"@id("all") permit (principal, action, resource);
+        @id("refunds") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/refund");"#;
+    let worker = completing(&["pay"]).fails("ship", "GONE", false);
+    let mut shop = Shop::open(policy, json!({}), refundable(), worker).await;
+    shop.reject("pay-undo", "grace").await;
+    let (step, by) = ("pay".parse().unwrap(), crate::shop::user("olga"));
+    let reopen = |known: &domain::execution::Known, now| {
+        let event =
+            domain::execution::intake::reopen(known, known.run_id().unwrap(), &step, &by, now);
+        event.map(|it| vec![it])
+    };
+    shop.request(reopen).await.unwrap();
+    assert_eq!(incidents(&shop).await, [""; 0]);
+}

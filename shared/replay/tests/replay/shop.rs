@@ -103,7 +103,7 @@ impl Shop {
     }
 
     /// Stores the events of a request unless it is rejected.
-    async fn request(
+    pub async fn request(
         &mut self,
         decide: impl Fn(&Known, contracts::time::Timestamp) -> intake::Decision,
     ) -> Result<(), Rejection> {

@@ -66,6 +66,21 @@ impl Execution {
                 step.block = None;
             }
         }
+        let has_output = self
+            .steps
+            .get(id)
+            .is_some_and(|it| it.state == State::Completed);
+        if has_output && self.is_open() {
+            let reference = format!("/steps/{id}/");
+            for step in self.steps.values_mut().filter(|it| it.undoes.is_some()) {
+                let was_unbound = step.state == State::Skipped
+                    && step.block.is_none()
+                    && step.attempts.is_empty();
+                if was_unbound && step.with.to_string().contains(&reference) {
+                    step.state = State::Waiting;
+                }
+            }
+        }
         let completed = self
             .steps
             .get(id)

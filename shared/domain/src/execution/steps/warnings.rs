@@ -26,12 +26,7 @@ pub(super) fn before(
 ) -> String {
     let own = step.state.and_then(Step::in_doubt_with_error);
     let reversed = step.planned.undoes.as_ref();
-    let left = reversed.and_then(|id| {
-        let reversed = run.steps.get(id)?;
-        reversed
-            .output()
-            .and_then(|_| reversed.left_by_repetition(id))
-    });
+    let left = reversed.and_then(|id| run.steps.get(id)?.left_by_repetition(id));
     let action = skill.metadata.actions.get(&step.planned.action);
     let misspelt = action
         .into_iter()

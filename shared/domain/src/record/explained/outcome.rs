@@ -209,20 +209,25 @@ pub(super) fn unfinished_compensation(
         ),
         None => format!("has not reversed `{reversed}`"),
     };
-    let mut steps = record.steps.iter().flatten();
-    let is_resolved = steps.any(|it| {
-        it.id == *reversed && it.status == StepStatus::Completed && it.resolved.is_some()
-    });
-    let output = if is_resolved {
-        format!(", with the output that `{reversed}` was resolved with")
+    let target = record
+        .steps
+        .iter()
+        .flatten()
+        .find(|it| it.id == *reversed)?;
+    let retry = if target.may_have_been_done.is_some() {
+        format!(
+            "First resolve `{reversed}` without resuming. If it took effect, retry from this step"
+        )
+    } else if target.status == StepStatus::Completed && target.resolved.is_some() {
+        format!(
+            "Retry from this step to run it with the output that `{reversed}` was resolved with"
+        )
     } else {
-        String::new()
+        "Retry from this step to run it again".to_owned()
     };
     Some(then(
         of_step(Standing::Failed, step, &what, None, None),
-        &format!(
-            "Retry from this step to run it again{output}. If you reversed the effect manually, resolve it as done instead."
-        ),
+        &format!("{retry}. If you reversed the effect manually, resolve it as done instead."),
         [
             OperationName::ExecutionRetry,
             OperationName::ExecutionResolve,
