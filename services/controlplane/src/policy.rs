@@ -146,7 +146,7 @@ async fn named(api: &Api, name: &str) -> Result<Bundle, Failure> {
     }
 }
 
-async fn get(
+pub(crate) async fn get(
     api: &Api,
     hash: Option<Digest>,
     at_least: Option<Positions>,

@@ -230,7 +230,7 @@ pub async fn find(
         (None, [only]) => only.clone(),
         (None, []) => {
             if found.execution.held.is_some() {
-                let message = "no step waits for a vote: the execution is on hold, so voting starts after `hold lift`";
+                let message = "no step waits for a vote: the execution is on hold, and any voting starts after `hold lift`; to stop an approved step, cancel the execution";
                 return Err(Failure::Unsuccessful(message.to_owned()));
             }
             let cause = found
@@ -443,6 +443,11 @@ async fn ask(session: &Session, ballot: &Ballot, verb: &str, yes: bool) -> Resul
         let (execution, at_least) = (ballot.record.execution_id, ballot.position.clone());
         let listed = listed(&session.api, execution, at_least, true).await?;
         screen.line(&shown(screen, ballot, of(&listed, ballot)));
+        let active = crate::policy::get(&session.api, None, None).await;
+        if active.is_ok_and(|it| Some(it.summary.hash) != ballot.record.policy_version) {
+            let warning = "policy has changed since this request, so it may still deny the step or require other votes";
+            screen.line(&screen.waiting(&format!("warning: {warning}")));
+        }
     }
     confirm(screen, verb, "this", yes)
 }

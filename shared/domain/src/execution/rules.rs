@@ -199,6 +199,11 @@ impl Rules {
         self.0 >= 3
     }
 
+    /// Rules 3 and later count a step in `autonomous` budgets whenever policy requires no approval for it.
+    pub(crate) const fn count_automatic_verdicts(self) -> bool {
+        self.0 >= 3
+    }
+
     /// Rules 3 and later treat everyone who wrote a step's inputs as its requester.
     pub(crate) const fn separate_authors(self) -> bool {
         self.0 >= 3

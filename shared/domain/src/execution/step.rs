@@ -43,6 +43,8 @@ pub struct Step {
     pub undone: bool,
     /// The version of the event that ended the step. What ended last is undone first.
     pub over_at: u64,
+    /// The same for the last effect that it completed before it was reopened.
+    pub earlier_over_at: u64,
     /// The inputs that a person gave in place of the plan's.
     pub corrected: Option<Arc<StepCorrected>>,
     /// A step that feeds or is reversed by this one, and was reopened after the correction.
@@ -255,6 +257,7 @@ impl Step {
             undoes: planned.undoes.clone(),
             undone: false,
             over_at: 0,
+            earlier_over_at: 0,
             corrected: None,
             correction_outdated_by: None,
             influences: Vec::new(),

@@ -57,7 +57,7 @@ impl Run {
         started.or_else(|| {
             let open = self.unfinished_compensations().filter_map(|id| {
                 let (step, undone) = self.compensation(id)?;
-                (!step.is_given_up()).then_some((undone.over_at, id))
+                (!step.is_given_up()).then_some((undone.rank_in_rollback(), id))
             });
             open.max().map(|(_, id)| id)
         })
@@ -248,6 +248,16 @@ impl Step {
             | StepState::Accepted { .. }
             | StepState::RetryWait { .. }
             | StepState::Completed { .. } => None,
+        }
+    }
+
+    /// The highest rank is compensated first. A reopened step that did not complete again precedes all others,
+    /// because the steps that it depends on may have.
+    fn rank_in_rollback(&self) -> (bool, u64) {
+        if self.has_only_earlier_effects() {
+            (true, self.earlier_over_at)
+        } else {
+            (false, self.over_at)
         }
     }
 

@@ -62,11 +62,15 @@ impl Proposed<'_> {
         step.is_some_and(|step| self.run.needs_approvers(step, rules))
     }
 
-    /// Returns who lets the step start at once under this verdict, or `None` if it does not start yet.
-    pub fn leave(&self, verdict: &StepVerdict) -> Option<Leave> {
+    /// Returns on whose authority the step starts at once under this verdict, or `None` if it does not start yet.
+    /// A vote that policy did not require is no such authority, because it need not meet the policy's quorum.
+    pub fn leave(&self, verdict: &StepVerdict, rules: Rules) -> Option<Leave> {
         let step = self.run.judged.compiled.plan.step(self.step)?;
         let state = self.run.steps.get(self.step)?;
-        steps::leave(self.run, step, state, verdict, self.inputs_digest)
+        let leave = steps::leave(self.run, step, state, verdict, self.inputs_digest)?;
+        let is_automatic =
+            verdict.verdict == Verdict::Autonomous && rules.count_automatic_verdicts();
+        Some(if is_automatic { Leave::Policy } else { leave })
     }
 }
 

@@ -108,7 +108,7 @@ pub(crate) fn untold(
         let missing = |by: &&String| engine.value(by, actor, step).is_none();
         let why = match limit.by.iter().find(missing) {
             Some(missing) => format!("the step has no `{missing}` that can be read"),
-            None if limit.by.iter().any(|by| by == CURRENCY) => "an amount could not be read".to_owned(),
+            None if step.amount.is_none() || limit.by.iter().any(|by| by == CURRENCY) => "an amount could not be read".to_owned(),
             None => "an amount could not be read, or there are several currencies; add `currency` to the budget's \
                      `by` to count each one separately".to_owned(),
         };

@@ -320,7 +320,7 @@ impl Judging<'_> {
             &facts,
             proposed.provisional,
         );
-        let leave = proposed.leave(&verdict);
+        let leave = proposed.leave(&verdict, known.rules);
         let mut counts = BTreeSet::new();
         if let Some(engine) = &engine {
             ledger.settle((engine, actor), (step, &mut facts), leave, now);

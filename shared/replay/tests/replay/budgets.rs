@@ -224,3 +224,26 @@ unless {{ context has limits.daily.amount && context.limits.daily.amount.minor <
         shop.assert_replays().await;
     }
 }
+
+#[tokio::test]
+async fn corrections_do_not_bypass_the_quorum_above_an_automatic_budget() {
+    let policy = r#"@id("two") @quorum("2") permit (principal, action == Action::"runAssisted", resource);
+        @id("small") permit (principal, action == Action::"runAutonomous", resource)
+        when { context has limits.auto.amount && context.limits.auto.amount.minor <= 1000 };"#;
+    let limits = json!({ "auto": { "of": ["shop/charge"], "per": "day", "autonomous": true } });
+    let charge = |id: &str| json!({ "id": id, "uses": "shop/charge", "with": eur(2000) });
+    let steps = json!([charge("a"), charge("b")]);
+    let mut shop = Shop::open(policy, limits, steps, completing(&["a", "b"])).await;
+    for step in ["a", "b"] {
+        shop.correct(step, "grace", eur(600)).await;
+    }
+    for step in ["a", "b"] {
+        shop.approve(step, "heidi").await.unwrap();
+    }
+    assert_eq!(
+        shop.statuses(&["a", "b"]).await,
+        "blocked completed blocked"
+    );
+    assert_eq!(shop.step("b").await.approval.unwrap().quorum, 2);
+    shop.assert_replays().await;
+}

@@ -536,3 +536,64 @@ async fn a_retry_that_is_half_stored_raises_no_incident() {
     shop.request(reopen).await.unwrap();
     assert_eq!(incidents(&shop).await, [""; 0]);
 }
+
+/// A booking and a payment whose compensations were rejected.
+async fn left_in_effect(when: &str) -> Shop {
+    let mut steps = refundable();
+    steps[0]["needs"] = json!(["book"]);
+    steps[0]["when"] = json!(when);
+    let mut book = booking();
+    book["needs"] = json!(["quote"]);
+    let quote = json!({ "id": "quote", "uses": "shop/look", "with": {} });
+    steps.as_array_mut().unwrap().extend([book, quote]);
+    let policy = r#"@id("all") permit (principal, action, resource);
+        @id("undoing") forbid (principal, action == Action::"runAutonomous", resource) when { context.undoes };"#;
+    let worker = completing(&["book", "pay"]).answers("quote", eur(4200));
+    let mut shop = Shop::open(
+        policy,
+        json!({}),
+        steps,
+        worker.fails("ship", "GONE", false),
+    )
+    .await;
+    shop.reject("pay-undo", "grace").await;
+    shop.reject("book-undo", "grace").await;
+    shop
+}
+
+#[tokio::test]
+async fn earlier_effects_are_compensated_in_reverse_order_after_a_retry() {
+    let quoting = |steps| completing(steps).answers("quote", eur(4200));
+    for worker in [
+        quoting(&[]).fails("book", "FULL", false),
+        quoting(&["book"]).fails("pay", "DECLINED", false),
+    ] {
+        let mut shop = left_in_effect("true").await;
+        shop.worker = worker;
+        shop.retry_confirming(Some("quote"), Some("book pay"), json!({}))
+            .await
+            .unwrap();
+        assert_eq!(
+            shop.statuses(&["pay-undo", "book-undo"]).await,
+            "stopping blocked pending"
+        );
+        shop.assert_replays().await;
+    }
+}
+
+#[tokio::test]
+async fn a_completed_execution_reports_a_payment_that_its_retry_skipped() {
+    let mut shop = left_in_effect("steps.quote.output.minor > 0").await;
+    shop.worker = completing(&["book"]).answers("quote", eur(0));
+    shop.retry_confirming(Some("quote"), Some("book pay"), json!({}))
+        .await
+        .unwrap();
+    assert_eq!(shop.statuses(&["pay"]).await, "completed skipped");
+    let explained = domain::record::explained::of(&shop.record().await);
+    assert!(
+        explained[0]
+            .text
+            .ends_with("check them manually: `book`, `pay`."),
+        "{explained:?}"
+    );
+}

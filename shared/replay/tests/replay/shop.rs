@@ -191,13 +191,18 @@ impl Shop {
         self.retry_confirming(from, from, inputs).await
     }
 
+    /// `confirmed` lists steps, separated by spaces.
     pub async fn retry_confirming(
         &mut self,
         from: Option<&str>,
         confirmed: Option<&str>,
         inputs: Value,
     ) -> Result<(), Rejection> {
-        let confirmed = confirmed.map(step);
+        let confirmed: Vec<_> = confirmed
+            .map(|it| it.split(' ').map(step))
+            .into_iter()
+            .flatten()
+            .collect();
         let (run, catalogue) = (self.record().await.run_id.unwrap(), self.world.catalogue());
         let changes = Changes {
             from: from.map(step),

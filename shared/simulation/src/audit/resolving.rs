@@ -120,6 +120,7 @@ impl Execution {
         step.old_keys.extend(step.key.take());
         if step.output.take().is_some() {
             step.earlier_outputs = outputs;
+            step.earlier_over_at = step.over_at;
         }
         step.judgement = None;
         step.block = None;

@@ -39,6 +39,8 @@ pub(super) struct Step {
     pub was_blocked: bool,
     /// The version of the event that ended the last attempt.
     pub over_at: u64,
+    /// The same when the step was last reopened after completing.
+    pub earlier_over_at: u64,
     /// The attempts that may have had their effect, whatever was decided since.
     pub may_be_done: BTreeSet<u32>,
     /// True if an input comes from the output of another step.
@@ -172,6 +174,7 @@ impl Step {
             earlier_outputs: BTreeMap::new(),
             was_blocked: false,
             over_at: 0,
+            earlier_over_at: 0,
             may_be_done: BTreeSet::new(),
             output: None,
             is_bound,

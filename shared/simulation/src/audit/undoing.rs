@@ -37,7 +37,13 @@ impl Execution {
             let step = self.steps.get(id)?;
             let was_done = may_have_effect(step);
             let is_open = !matches!(undoing.state, State::Failed | State::Skipped);
-            (was_done && is_open && !step.is_undone).then_some((step.over_at, id))
+            let is_earlier = step.state != State::Completed && step.may_be_done.is_empty();
+            let at = if is_earlier {
+                step.earlier_over_at
+            } else {
+                step.over_at
+            };
+            (was_done && is_open && !step.is_undone).then_some(((is_earlier, at), id))
         });
         started.or(open.max().map(|(_, id)| id))
     }

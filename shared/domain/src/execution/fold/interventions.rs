@@ -153,6 +153,7 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
     let kept_approval = approved.map(|it| it.opened.approval.clone());
     if step.output().is_some() && rules.finish_rollbacks() {
         step.earlier_outputs = Some(Arc::new(outputs));
+        step.earlier_over_at = step.over_at;
     }
     *step = Step {
         state: StepState::Pending,

@@ -67,7 +67,11 @@ pub(super) fn end(record: &ExecutionRecord) -> Explained {
         | Status::Stopping
         | Status::Completed => ended(
             Standing::Completed,
-            format!("It was completed at {at}{}.", without(record)),
+            format!(
+                "It was completed at {at}{}.{}",
+                without(record),
+                left_by_earlier_runs(record)
+            ),
         ),
     }
 }
@@ -101,6 +105,20 @@ fn left_done(record: &ExecutionRecord) -> String {
         return String::new();
     }
     format!(" Completed and not undone: {}.", done.join(", "))
+}
+
+/// The effects that a completed execution had before `retry --from`. Only a failed run is rolled back.
+fn left_by_earlier_runs(record: &ExecutionRecord) -> String {
+    let steps = record.steps.iter().flatten();
+    let left = steps.filter(|step| step.earlier_effects.is_some());
+    let left: Vec<String> = left.map(|step| format!("`{}`", step.id)).collect();
+    if left.is_empty() {
+        return String::new();
+    }
+    format!(
+        " Effects of earlier runs were not undone, so check them manually: {}.",
+        left.join(", ")
+    )
 }
 
 /// The steps that a completed execution went without. One reason is enough, of a condition if there
