@@ -414,7 +414,14 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
         StepState::Pending if is_permitted(known, step, verdict) => {
             summary.status = StepStatus::Permitted;
         }
-        StepState::Pending => {}
+        StepState::Pending => {
+            if known
+                .run()
+                .is_some_and(|run| run.is_unfinished_compensation(&plan_step.id))
+            {
+                summary.status = StepStatus::Pending;
+            }
+        }
         StepState::Proposed { .. } => summary.status = StepStatus::Proposed,
         StepState::Started(attempt) => {
             summary.status = StepStatus::Started;

@@ -70,7 +70,7 @@ impl<'a> EffectiveStep<'a> {
         let absent = (self.planned.undoes.is_some() && is_rolling_back).then_some(Given::Nothing);
         let reversed = absent.and(self.planned.undoes.as_ref());
         let reversed = reversed.and_then(|id| self.known.steps()?.get(id));
-        let reopened = reversed.filter(|it| it.output().is_none());
+        let reopened = reversed.filter(|it| it.output().is_none() && it.doubts.is_empty());
         let earlier = reopened.and_then(|it| it.earlier_outputs.as_deref());
         let given = |id: &StepId| match earlier {
             Some(outputs) => outputs.get(id).map(|it| Given::Output(it)).or(absent),

@@ -59,7 +59,7 @@ pub struct Step {
     /// The effects that it completed before it was reopened.
     pub earlier_effects: Vec<EarlierEffect>,
     /// The outputs of all steps when this one was last reopened after completing. Its compensation reads them
-    /// until it completes again.
+    /// until it completes again, or may have.
     pub earlier_outputs: Option<Arc<BTreeMap<StepId, Arc<Value>>>>,
     /// How often an operator had it repeated although it may have taken effect.
     pub unknown_effects: u32,

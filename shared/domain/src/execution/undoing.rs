@@ -78,7 +78,7 @@ impl Run {
         steps.map(|(id, _)| id)
     }
 
-    pub(super) fn is_unfinished_compensation(&self, id: &StepId) -> bool {
+    pub(crate) fn is_unfinished_compensation(&self, id: &StepId) -> bool {
         self.compensation(id)
             .is_some_and(|(_, undone)| undone.may_be_undone())
     }
@@ -96,7 +96,13 @@ impl Run {
     pub(super) fn doubt_about_undone(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let undone = self.steps.get(id)?;
-        let corrected = self.correction_behind(id).map(|it| {
+        let earlier_effect = undone
+            .earlier_effects
+            .last()
+            .filter(|_| undone.has_only_earlier_effects());
+        let applied =
+            |it: &&StepCorrected| earlier_effect.is_none_or(|effect| it.corrected_at <= effect.at);
+        let corrected = self.correction_behind(id).filter(applied).map(|it| {
             let by = it.by.person();
             let source = if it.step_id == *id {
                 String::new()
@@ -268,7 +274,7 @@ impl Step {
     }
 
     /// Returns whether the step took effect before it was reopened, and has not since.
-    fn has_only_earlier_effects(&self) -> bool {
+    pub(super) fn has_only_earlier_effects(&self) -> bool {
         let had_effect = self.earlier_outputs.is_some() && !self.earlier_effects.is_empty();
         had_effect && self.output().is_none() && self.doubts.is_empty()
     }

@@ -227,9 +227,14 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
             let next = authors.fold(next, |next, id| {
                 format!("{next} `{id}` changed its inputs, and cannot approve it.")
             });
+            let too_few = if approval.excluded.is_some() {
+                " If too few approvers remain, reject it and request it with the right inputs."
+            } else {
+                ""
+            };
             Some(then(
                 Explained { text, ..asked },
-                &format!("Approve or reject it.{next}"),
+                &format!("Approve or reject it.{next}{too_few}"),
                 [
                     OperationName::ExecutionApprove,
                     OperationName::ExecutionReject,

@@ -345,6 +345,8 @@ async fn a_correction_that_feeds_a_payment_puts_its_refund_under_approval() {
     let worker = worker.fails("ship", "GONE", false);
     let mut shop = Shop::open(CHARGES_APPROVED, json!({}), steps, worker).await;
     shop.correct("first", "grace", eur(4500)).await;
+    let reason = shop.step("first").await.approval.unwrap().reason;
+    assert!(reason.contains("also affects step `pay`;"), "{reason}");
     shop.approve("first", "heidi").await.unwrap();
     let reason = shop.step("pay-undo").await.approval.unwrap().reason;
     assert!(
@@ -547,7 +549,7 @@ async fn left_in_effect(when: &str) -> Shop {
     let quote = json!({ "id": "quote", "uses": "shop/look", "with": {} });
     steps.as_array_mut().unwrap().extend([book, quote]);
     let policy = r#"@id("all") permit (principal, action, resource);
-        @id("undoing") forbid (principal, action == Action::"runAutonomous", resource) when { context.undoes };"#;
+        @id("undoing") forbid (principal, action == Action::"runAutonomous", resource) when { context has undoes };"#;
     let worker = completing(&["book", "pay"]).answers("quote", eur(4200));
     let mut shop = Shop::open(
         policy,
@@ -596,4 +598,23 @@ async fn a_completed_execution_reports_a_payment_that_its_retry_skipped() {
             .ends_with("check them manually: `book`, `pay`."),
         "{explained:?}"
     );
+}
+
+#[tokio::test]
+async fn a_repetition_with_an_unknown_outcome_is_not_settled_by_refunding_the_first_payment() {
+    let mut steps = refundable();
+    steps[0]["compensate"]["with"] = eur(json!({ "$from": "/steps/pay/output/minor" }));
+    let policy = r#"@id("all") permit (principal, action, resource);
+        @id("undoing") forbid (principal, action == Action::"runAutonomous", resource) when { context has undoes };"#;
+    let worker = completing(&[])
+        .answers("pay", eur(4200))
+        .fails("ship", "GONE", false);
+    let mut shop = Shop::open(policy, json!({}), steps, worker).await;
+    shop.reject("pay-undo", "grace").await;
+    shop.worker = completing(&["pay-undo"]).times_out("pay");
+    shop.retry(Some("pay"), json!({})).await.unwrap();
+    assert_eq!(shop.statuses(&["pay-undo"]).await, "failed skipped");
+    assert!(shop.step("pay").await.may_have_been_done.is_some());
+    assert!(incidents(&shop).await[0].contains("did not reverse step `pay`"));
+    shop.assert_replays().await;
 }

@@ -184,8 +184,11 @@ impl Execution {
     pub(super) fn has_its_inputs(&self, step: &Step, id: &StepId, found: Digest) -> Check {
         let nothing = step.undoes.is_some().then_some(Given::Nothing);
         let reversed = step.undoes.as_ref().and_then(|it| self.steps.get(it));
-        let reopened =
-            reversed.filter(|it| it.state != State::Completed && !it.earlier_outputs.is_empty());
+        let reopened = reversed.filter(|it| {
+            it.state != State::Completed
+                && it.may_be_done.is_empty()
+                && !it.earlier_outputs.is_empty()
+        });
         let given = |id: &StepId| match reopened {
             Some(it) => it.earlier_outputs.get(id).map(Given::Output).or(nothing),
             None => self.given(id).or(nothing),

@@ -75,7 +75,7 @@ impl Execution {
         let has_output = self
             .steps
             .get(id)
-            .is_some_and(|it| it.state == State::Completed);
+            .is_some_and(|it| it.may_be_done.is_empty() && may_have_effect(it));
         if has_output && self.is_open() {
             let reference = format!("/steps/{id}/");
             for step in self.steps.values_mut().filter(|it| it.undoes.is_some()) {

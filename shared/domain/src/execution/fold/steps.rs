@@ -423,7 +423,8 @@ pub(super) fn outcome_became_known(known: &mut Known, run: RunId, id: &StepId, r
     let is_ended = known.is_ended();
     let run = last_run(known, run)?;
     run.reconsider_compensations();
-    if !is_ended && run.steps.get(id).is_some_and(|it| it.output().is_some()) {
+    let has_output = |step: &Step| step.output().is_some() || step.has_only_earlier_effects();
+    if !is_ended && run.steps.get(id).is_some_and(has_output) {
         run.restore_compensations(id);
     }
     // While the run lasts, the executor records this with an event of its own.

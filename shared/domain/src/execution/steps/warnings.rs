@@ -2,13 +2,17 @@
 
 use contracts::{
     facts::{ApprovalRule, Eligible},
-    wording::plain,
+    wording::{count, plain},
 };
 use serde_json::Value;
 
 use crate::{
     catalogue::InstalledSkill,
-    execution::{effective::EffectiveStep, state::Run, step::Step},
+    execution::{
+        effective::{EffectiveStep, all_sources},
+        state::Run,
+        step::Step,
+    },
     schema::misspelt,
 };
 
@@ -35,12 +39,33 @@ pub(super) fn before(
         let (path, name) = (plain(&path), plain(name));
         format!("the tool may ignore the unknown input `{path}`, which resembles `{name}`")
     });
-    let warnings = [run.approval_cause(step.planned), own, left]
-        .into_iter()
-        .flatten()
-        .chain(misspelt)
-        .chain(too_few_approvers(step, rule));
+    let warnings = [
+        run.approval_cause(step.planned),
+        own,
+        left,
+        dependants(run, step),
+    ]
+    .into_iter()
+    .flatten()
+    .chain(misspelt)
+    .chain(too_few_approvers(step, rule));
     warnings.chain([reason]).collect::<Vec<_>>().join("; ")
+}
+
+/// Reports the steps that a correction of `step` may change too, because policy may let them run without approval.
+fn dependants(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
+    step.state?.corrected.as_ref()?;
+    let plan = &run.judged.compiled.plan;
+    let steps = plan.steps.iter().filter(|it| it.undoes.is_none());
+    let mut fed = steps.filter(|it| all_sources(plan, it).contains(&step.planned.id));
+    let first = &fed.next()?.id;
+    let others = match fed.count() {
+        0 => String::new(),
+        more => format!(" and {}", count(more as u64, "other step")),
+    };
+    Some(format!(
+        "through this step's output, the correction also affects step `{first}`{others}"
+    ))
 }
 
 /// Reports a rule that names too few approvers besides the authors of the inputs.

@@ -196,7 +196,7 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(false) | None if !left_done(record).is_empty() => then(
             failed,
-            "It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing.",
+            "It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing, or reverse them manually.",
             [OperationName::IntentSubmit],
         ),
         Some(false) | None => then(
@@ -276,6 +276,14 @@ pub(super) fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Expl
     if step.may_resolve == Some(true) {
         let consequence = match (step.undoes.is_some(), record.status == Status::Stopping) {
             (false, _) if !taken_back(record).is_empty() => "",
+            (false, true)
+                if record
+                    .stopping
+                    .as_ref()
+                    .is_none_or(|it| it.code != FailureCode::StepFailed.as_str()) =>
+            {
+                ""
+            }
             (false, true) => {
                 " If it did, the plan may resume: cancel the execution first to continue the rollback."
             }
