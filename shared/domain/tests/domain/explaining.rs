@@ -88,7 +88,7 @@ fn every_state_is_explained() {
         - Failed: It ended with `STEP_FAILED` at 2023-11-14T22:13:20.000Z: step `a` may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened; step `a` failed with `TIMEOUT`: no answer within the time of the step. Check whether the step took effect, and resolve it. The plan then resumes, unless you disable that, and does not repeat completed steps.
         - InDoubt: Step `a` may have been done already: attempt 1 ended with `TIMEOUT`, and nobody knows whether its effect happened. Check whether its effect happened, and resolve it.
         cancelled
-        - Failed: It ended with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not undone: `a`. It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing.
+        - Failed: It ended with `CANCELLED` at 2023-11-14T22:13:20.000Z: cancelled by `sam`: no reason given. Completed and not undone: `a`. It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing, or reverse them manually.
         retried
         - Working: It is about to run.
     "]].assert_eq(&page);
