@@ -444,7 +444,7 @@ async fn ask(session: &Session, ballot: &Ballot, verb: &str, yes: bool) -> Resul
         let listed = listed(&session.api, execution, at_least, true).await?;
         screen.line(&shown(screen, ballot, of(&listed, ballot)));
         let active = crate::policy::get(&session.api, None, None).await;
-        if active.is_ok_and(|it| Some(it.summary.hash) != ballot.record.policy_version) {
+        if active.is_ok_and(|it| it.summary.answered_at > ballot.step.blocked_at) {
             let warning = "policy has changed since this request, so it may still deny the step or require other votes";
             screen.line(&screen.waiting(&format!("warning: {warning}")));
         }

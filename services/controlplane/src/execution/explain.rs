@@ -81,7 +81,8 @@ fn told(session: &Session, record: &ExecutionRecord, explained: &Explained) -> S
             OperationName::ExecutionResolve => {
                 let choice = match (is_compensation, record.status) {
                     (true, _) if explained.kind == Standing::Failed => "--done",
-                    (true, _) | (_, Status::Stopping) => "--done|--not-done",
+                    (true, _) => "--done|--not-done",
+                    (false, Status::Stopping) => "--done --output …|--not-done",
                     (false, _) => "--done --output …|--not-done|--retry [--no-resume]",
                 };
                 format!("execution resolve {execution} {step} {choice} --reason …")

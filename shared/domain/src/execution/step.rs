@@ -51,7 +51,7 @@ pub struct Step {
     pub correction_outdated_by: Option<StepId>,
     /// Its corrections, and who supplied its output, oldest first.
     pub influences: Vec<Arc<Influence>>,
-    /// The approval that the step required before it was corrected, or before its compensation was retried. It
+    /// The approval that the step required before it was corrected, retried as a compensation, or lost its approval. It
     /// applies if policy now requires none.
     pub kept_approval: Option<ApprovalRule>,
     /// True if an amount in the plan may have changed since the step's verdict.

@@ -177,6 +177,22 @@ impl Run {
         }
     }
 
+    /// Withdraws the unused approvals of compensations after the step `done` has turned out to have taken effect.
+    /// Their approvers did not know that. Its own compensation was approved for exactly this case.
+    pub(super) fn withdraw_compensation_approvals(&mut self, done: &StepId) {
+        let started = self.compensating.as_ref();
+        for (id, step) in &mut self.steps {
+            let is_other = step.undoes.as_ref().is_some_and(|it| it != done);
+            let is_unused = step.output().is_none() && (started != Some(id) || step.is_given_up());
+            if let Some(block) = step
+                .block
+                .take_if(|it| is_other && is_unused && it.is_passed())
+            {
+                step.kept_approval = Some(block.opened.approval.clone());
+            }
+        }
+    }
+
     /// Makes the compensations due again that were skipped while the output of `source` was unknown. One that an
     /// approver rejected, or whose approval expired, stays skipped.
     pub(super) fn restore_compensations(&mut self, source: &StepId) {

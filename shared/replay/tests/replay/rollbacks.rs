@@ -618,3 +618,20 @@ async fn a_repetition_with_an_unknown_outcome_is_not_settled_by_refunding_the_fi
     assert!(incidents(&shop).await[0].contains("did not reverse step `pay`"));
     shop.assert_replays().await;
 }
+
+#[tokio::test]
+async fn the_approval_of_a_compensation_lapses_when_another_step_turns_out_to_be_done() {
+    for (resolution, expected) in [
+        (Resolution::Done, "stopping blocked"),
+        (Resolution::NotDone, "failed completed"),
+    ] {
+        let mut shop = in_doubt().await;
+        shop.worker = completing(&[]).fails("book-undo", "DOWN", false);
+        shop.approve("book-undo", "grace").await.unwrap();
+        shop.resolve("pay", resolution, "olga").await.unwrap();
+        shop.worker = completing(&["book-undo"]);
+        shop.retry(None, json!({})).await.unwrap();
+        assert_eq!(shop.statuses(&["book-undo"]).await, expected);
+        shop.assert_replays().await;
+    }
+}

@@ -72,6 +72,22 @@ impl Execution {
                 step.block = None;
             }
         }
+        let is_done = |step: &Step| step.undoes.is_none() && step.state == State::Completed;
+        if self.steps.get(id).is_some_and(is_done) {
+            for step in self.steps.values_mut() {
+                let is_other = step.undoes.as_ref().is_some_and(|it| it != id);
+                let is_given_up = matches!(step.state, State::Failed | State::Skipped);
+                let is_unused = step.state != State::Completed
+                    && (step.undoes != self.compensating || is_given_up);
+                if step
+                    .block
+                    .take_if(|it| is_other && is_unused && it.is_passed())
+                    .is_some()
+                {
+                    step.keeps_approval = true;
+                }
+            }
+        }
         let has_output = self
             .steps
             .get(id)

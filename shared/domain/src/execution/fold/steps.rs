@@ -423,6 +423,10 @@ pub(super) fn outcome_became_known(known: &mut Known, run: RunId, id: &StepId, r
     let is_ended = known.is_ended();
     let run = last_run(known, run)?;
     run.reconsider_compensations();
+    let is_done = |step: &Step| step.undoes.is_none() && step.output().is_some();
+    if run.steps.get(id).is_some_and(is_done) {
+        run.withdraw_compensation_approvals(id);
+    }
     let has_output = |step: &Step| step.output().is_some() || step.has_only_earlier_effects();
     if !is_ended && run.steps.get(id).is_some_and(has_output) {
         run.restore_compensations(id);

@@ -219,7 +219,13 @@ fn stands(
 
 fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict) -> String {
     if state.kept_approval.is_some() && verdict.verdict == Verdict::Autonomous {
-        return "the step required approval before it was corrected or retried".to_owned();
+        let reason = if step.undoes.is_some() {
+            "the compensation required approval before it was corrected or retried, or before another step was found \
+             to have taken effect"
+        } else {
+            "the step required approval before it was corrected or retried"
+        };
+        return reason.to_owned();
     }
     if !verdict.reasons.is_empty() {
         let judgement = state.judgement.as_ref();

@@ -300,9 +300,17 @@ pub(super) fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Expl
             [OperationName::ExecutionResolve],
         ));
     }
+    if step.status == StepStatus::Blocked {
+        return Some(then(
+            explained,
+            "Check whether it took effect before you approve its repetition. If it did, cancel the execution and \
+             then resolve the step.",
+            [OperationName::ExecutionCancel],
+        ));
+    }
     Some(then(
         explained,
-        "Look where its effect would show, and have it reported what became of it.",
+        "Check whether its effect happened. Its worker can still report the outcome.",
         [OperationName::StepReport],
     ))
 }
