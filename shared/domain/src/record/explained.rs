@@ -228,7 +228,7 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
                 format!("{next} `{id}` changed its inputs, and cannot approve it.")
             });
             let too_few = if approval.excluded.is_some() {
-                " If too few approvers remain, reject it and request it with the right inputs."
+                " If too few approvers remain, add an approver, or reject it and submit the right inputs as a new request."
             } else {
                 ""
             };

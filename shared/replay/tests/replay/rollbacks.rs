@@ -635,3 +635,26 @@ async fn the_approval_of_a_compensation_lapses_when_another_step_turns_out_to_be
         shop.assert_replays().await;
     }
 }
+
+#[tokio::test]
+async fn advice_after_refunding_a_repeated_payment_does_not_invite_a_third() {
+    let mut shop = Shop::open(
+        OPEN,
+        json!({}),
+        refundable(),
+        completing(&[]).times_out("pay"),
+    )
+    .await;
+    shop.reject("pay-undo", "grace").await;
+    shop.worker = completing(&["pay", "pay-undo"]).fails("ship", "GONE", false);
+    shop.retry_confirming(None, Some("pay"), json!({}))
+        .await
+        .unwrap();
+    shop.approve("pay-undo", "grace").await.unwrap();
+    let explained = domain::record::explained::of(&shop.record().await);
+    let advice = explained[0].next.as_deref().unwrap();
+    assert!(
+        advice.contains("check that none of them is still in effect"),
+        "{advice}"
+    );
+}

@@ -164,6 +164,7 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         };
         return then(failed, advice, []);
     }
+    let was_repeated = |it: &StepSummary| it.status == StepStatus::Compensated && it.attempts > 1;
     match record.may_retry {
         Some(true) if record.collected_at.is_some() => then(
             failed,
@@ -197,6 +198,12 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         Some(false) | None if !left_done(record).is_empty() => then(
             failed,
             "It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing, or reverse them manually.",
+            [OperationName::IntentSubmit],
+        ),
+        Some(false) | None if record.steps.iter().flatten().any(was_repeated) => then(
+            failed,
+            "It cannot be retried. A compensated step had several attempts, so check that none of them is still in \
+             effect before you submit the intent again.",
             [OperationName::IntentSubmit],
         ),
         Some(false) | None => then(
