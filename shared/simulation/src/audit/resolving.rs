@@ -80,6 +80,7 @@ impl Execution {
         let has_stopped = self.is_open() && self.stop == Some(FailureCode::StepFailed);
         if was_done && has_stopped && self.steps.values().all(is_intact) {
             self.stop = None;
+            self.steps.values_mut().for_each(|it| it.proposal = None);
             let compensations = self.steps.values_mut().filter(|it| it.undoes.is_some());
             compensations.for_each(|it| it.begin_anew(true));
         }

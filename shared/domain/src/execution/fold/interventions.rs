@@ -93,6 +93,9 @@ fn resume_unless_compensated(known: &mut Known) {
         if step.undoes.is_some() {
             keep_denied_approval(step);
             *step = restarted(step, true, true);
+        } else if matches!(step.state, StepState::Proposed { .. }) {
+            // The verifier ignored the proposal while the run was stopping, and only a new one wakes it.
+            step.state = StepState::Pending;
         }
     }
     known.stop = None;
