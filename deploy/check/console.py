@@ -21,7 +21,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-CONSOLE = ROOT / "services" / "projector" / "ui"
+CONSOLE = ROOT / "services" / "console"
 sys.path.insert(0, str(ROOT / "deploy" / "demo" / "clients"))
 sys.dont_write_bytecode = True
 
@@ -92,7 +92,7 @@ class Check:
                  for path in (folder / "dist").rglob("*") if path.is_file()}  # fmt: skip
         _, other, missing = filecmp.cmpfiles(CONSOLE / "dist", self.copy / "dist", map(str, files), shallow=False)
         expect(not other + missing, f"`dist` is not built from `src`: {', '.join(other + missing)}",
-               "run `npm run build` in services/projector/ui, and commit what changes")  # fmt: skip
+               "run `npm run build` in services/console, and commit what changes")  # fmt: skip
 
     def provider(self) -> Path:
         """Starts an identity provider on this machine, and returns the file that lets its person in."""

@@ -27,11 +27,6 @@ use rust_embed::{Embed, EmbeddedFile};
 
 use crate::answer::has;
 
-/// The built files of `ui`. They are committed, so that a build needs no Node.
-#[derive(Embed)]
-#[folder = "ui/dist"]
-pub struct Built;
-
 const DOCUMENT: &str = "index.html";
 
 /// Nothing is loaded from elsewhere, no script stands in a page, and no other page may show this one.
@@ -57,7 +52,7 @@ pub fn routes<Files: Embed + 'static>() -> Router {
         Some(file) => Ok(shown(file, &headers)),
         None => Err(Refused::from(Problem::new(
             Code::NotFound,
-            "this projector was built without the console: build `ui`, and then the projector",
+            "this projector was built without the console: build `services/console`, then the projector",
         ))),
     };
     let asset = async |name: Result<Path<String>, PathRejection>, uri: Uri, headers: HeaderMap| {

@@ -109,7 +109,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     };
     let routes = api::routes(Arc::new(api));
     let for_browsers =
-        console::routes::<console::Built>().merge(session::routes(Arc::clone(&door), encryption));
+        console::routes::<::console::Files>().merge(session::routes(Arc::clone(&door), encryption));
     let for_browsers = seen(for_browsers, &host);
     let over_nats = micro::run(api_options, host, door, routes.clone(), Kind::Query);
     Ok(Work {

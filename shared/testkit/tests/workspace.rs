@@ -17,7 +17,7 @@ use std::{
 use serde_json::Value;
 
 /// The crates that each crate may depend on. Tests may use the test kit as well.
-const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
+const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("contracts", &[]),
     ("domain", &["contracts"]),
     ("policy", &["contracts", "domain", "skills"]),
@@ -34,7 +34,21 @@ const MAY_DEPEND_ON: [(&str, &[&str]); 23] = [
     ("planner", SHARED),
     ("verifier", SHARED),
     ("executor", SHARED),
-    ("projector", SHARED),
+    ("console", &[]),
+    (
+        "projector",
+        &[
+            "contracts",
+            "domain",
+            "policy",
+            "skills",
+            "journal",
+            "telemetry",
+            "host",
+            "edge",
+            "console",
+        ],
+    ),
     ("notifier", SHARED),
     ("bench", &["contracts", "journal", "host", "worker"]),
     (

@@ -123,7 +123,7 @@ async fn the_projector_serves_the_console_and_the_api() {
     let projector = world.projector().await;
     let page = ask(projector.address, "/approvals", "").await;
     assert_eq!(page.status(), 200);
-    for file in console::Built::iter() {
+    for file in ::console::Files::iter() {
         let path = file.replace("index.html", "");
         let served = ask(projector.address, &format!("/{path}"), "").await;
         assert_eq!(served.status(), 200, "{file}");
