@@ -1,4 +1,4 @@
-//! The answers to commands over HTTP.
+//! HTTP responses to commands.
 
 use axum::{
     Json,
@@ -19,7 +19,8 @@ pub(crate) fn done<T: Serialize>(output: Result<T, Problem>) -> Result<Response,
     output.map(|output| respond(StatusCode::OK, &output))
 }
 
-/// A repeated submission gets the same answer as the first one, except for the status.
+/// Builds the response to a submission. A repeated submission gets the same response as the first, except for the
+/// status code.
 pub(crate) fn created(submitted: &intent::Submitted) -> Response {
     let status = if submitted.is_new {
         StatusCode::CREATED

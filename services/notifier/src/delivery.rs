@@ -1,5 +1,4 @@
-//! Messages that are due. A message that is not taken comes due again, later each time, and waits for
-//! nothing else.
+//! Delivery of due messages. A failed message is retried with increasing backoff, independently of other messages.
 
 use std::time::Duration;
 
@@ -23,11 +22,11 @@ use crate::{
     send::{SendError, send},
 };
 
-/// The time after which a message is given up that no destination has taken.
+/// The time after which an undelivered message is dropped.
 const GIVEN_UP_AFTER_MS: u64 = 24 * 60 * 60 * 1000;
 
 impl Outbox {
-    /// Sends a message, or puts it off.
+    /// Sends a message or schedules a retry.
     pub(super) async fn deliver(
         &self,
         host: &Host,
@@ -85,7 +84,7 @@ impl Outbox {
         drop(place);
         self.count(host, name, Fate::Failed);
         let reason = error.for_log();
-        tracing::warn!(destination = %name, id = %notice.id, reason, "a notice was not taken");
+        tracing::warn!(destination = %name, id = %notice.id, reason, "notification delivery failed");
         if is_failing && before.is_none_or(|before| before.state != DestinationState::Failing) {
             tell(host, event, stands(name, Some(known), Some(&error), now)).await;
         }
@@ -95,7 +94,7 @@ impl Outbox {
         }
     }
 
-    /// Keeps a message for a destination that the file does not have. The operator may add it.
+    /// Retains a message whose destination is missing from the destinations file, because the operator may add it.
     async fn unknown(
         &self,
         host: &Host,
@@ -121,7 +120,7 @@ impl Outbox {
         self.again(host, event, letter, title, Duration::ZERO).await
     }
 
-    /// Has a message come due again, unless it was tried for long enough.
+    /// Schedules a retry, unless the retry period has elapsed.
     async fn again(
         &self,
         host: &Host,
@@ -132,11 +131,11 @@ impl Outbox {
     ) -> Result<(), Trouble> {
         let name = &letter.destination;
         let now = host.now();
-        // A reminder or an escalation may come due days after its event.
+        // A reminder or an escalation may be due days after its event.
         let still_waits =
             matches!(&event.event, Event::StepBlocked(blocked) if now < blocked.expires_at);
         if now.since_ms(event.time()) > GIVEN_UP_AFTER_MS && !still_waits {
-            tracing::error!(destination = %name, title, "a notice is given up");
+            tracing::error!(destination = %name, title, "dropping a notification: the retry period has elapsed");
             self.count(host, name, Fate::GivenUp);
             return Ok(());
         }
@@ -154,17 +153,17 @@ impl Outbox {
     }
 }
 
-/// Returns false if the rules have changed since, and the destination is not to be told any more.
+/// Returns false if the rules have changed and the destination is no longer subscribed.
 fn is_wanted(notices: Option<&Notices>, letter: &Letter) -> bool {
     notices.is_some_and(|notices| notices.is_told(letter.happening, &letter.destination))
 }
 
-/// Stores how a destination stands. If that fails, the next message makes up for it: this one must not be
-/// sent again because of it.
+/// Stores the status of a destination. A failure is only logged, because it must not cause this message to be sent
+/// again. The next message updates the status.
 async fn tell(host: &Host, event: &Recorded, stands: Destination) {
     let workspace = event.subject.aggregate.workspace();
     let stored = report::store(host, workspace, None, Some(event.id()), &[stands]).await;
     if let Err(trouble) = stored {
-        tracing::warn!(reason = %trouble, "the state of a destination is not stored");
+        tracing::warn!(reason = %trouble, "failed to store the destination status");
     }
 }

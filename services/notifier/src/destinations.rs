@@ -1,7 +1,7 @@
-//! The operator's file of destinations: the only places that the notifier connects to.
+//! The operator's destinations file, which lists the only endpoints that the notifier connects to.
 //!
-//! The file is read again after a change. Secrets are in files of their own, which are read for each
-//! message, so a new secret counts at once.
+//! The file is reloaded when it changes. Secrets are stored in separate files that are read for each message, so a
+//! new secret takes effect immediately.
 
 pub mod mail;
 
@@ -26,16 +26,16 @@ use serde::Deserialize;
 use self::mail::Mail;
 use crate::send::webhook;
 
-/// The file, as it is written.
+/// The notification destinations file.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("$id" = "urn:control-plane:configuration:notices"))]
 pub struct Document {
-    /// Each has the name that the rules of workspaces use.
+    /// The destinations, keyed by the name that workspace notification rules refer to.
     destinations: BTreeMap<DestinationName, Written>,
 }
 
-/// One destination. Files are found from the folder of this file.
+/// A notification destination. File paths are relative to the directory of the destinations file.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(
     tag = "kind",
@@ -44,32 +44,32 @@ pub struct Document {
     deny_unknown_fields
 )]
 enum Written {
-    /// Signed requests, by the rules of Standard Webhooks.
+    /// A webhook. Requests are signed according to the Standard Webhooks specification.
     Webhook {
         url: String,
-        /// A file with the secret, `whsec_` and base64. With two lines, both sign, so that a receiver can
-        /// change from one to the other.
+        /// A file that contains the signing secret: `whsec_` followed by base64. To rotate the secret, put two
+        /// secrets on separate lines; requests are then signed with both.
         secret_file: PathBuf,
         #[serde(default)]
         tls: Tls,
-        /// Whether it may be in a private network, and without encryption.
+        /// Whether to allow private network addresses and unencrypted connections.
         #[serde(default)]
         private: bool,
     },
-    /// An incoming webhook of Slack, or of what understands the same.
+    /// An incoming webhook of Slack or a compatible service.
     Slack {
-        /// A file with its address, which is a secret.
+        /// A file that contains the webhook URL, which is a secret.
         url_file: PathBuf,
         #[serde(default)]
         tls: Tls,
-        /// Whether it may be in a private network, and without encryption.
+        /// Whether to allow private network addresses and unencrypted connections.
         #[serde(default)]
         private: bool,
     },
     Mail(mail::Settings),
 }
 
-/// A destination that is ready to be used.
+/// A validated destination.
 pub enum Known {
     Webhook(Webhook),
     Slack(Endpoint),
@@ -101,9 +101,9 @@ pub struct Destinations {
 
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidFile {
-    #[error("cannot read the destinations in `{path}`")]
+    #[error("cannot read the destinations file `{path}`")]
     Unreadable { path: String, source: io::Error },
-    #[error("`{path}` holds no destinations, at `{at}`")]
+    #[error("invalid destinations file `{path}` at `{at}`")]
     Malformed {
         path: String,
         at: String,
@@ -118,12 +118,12 @@ pub enum InvalidFile {
 }
 
 impl Destinations {
-    /// Reads the file. Without one, there is no destination.
+    /// Loads the destinations file. Without a file, there are no destinations.
     pub fn open(file: Option<&Path>) -> Result<Self, InvalidFile> {
         let all = match file {
             Some(path) => {
                 let paths = vec![path.to_owned()];
-                Watched::load("the destinations of notices are", paths, || read(path))?
+                Watched::load("the notification destinations remain", paths, || read(path))?
             }
             None => Watched::fixed(All::new()),
         };
@@ -163,7 +163,11 @@ impl Endpoint {
             tls,
             ..Options::default()
         };
-        let current = Watched::load("a destination stays", paths, || Self::load(&url, &options))?;
+        let current = Watched::load(
+            "the destination's connection settings remain",
+            paths,
+            || Self::load(&url, &options),
+        )?;
         Ok(Self {
             url,
             options,
@@ -211,7 +215,7 @@ fn read(path: &Path) -> Result<All, InvalidFile> {
         .collect()
 }
 
-/// Checks a destination, and that its secrets can be read.
+/// Validates a destination and checks that its secrets are readable.
 fn known(written: Written, folder: &Path) -> Result<Known, String> {
     match written {
         Written::Webhook {
@@ -244,19 +248,19 @@ fn known(written: Written, folder: &Path) -> Result<Known, String> {
     }
 }
 
-/// Parses the address of a webhook. The reason of a refusal does not repeat it, because it may be a secret.
+/// Parses a webhook URL. Errors omit the URL, because it may be a secret.
 fn checked(text: &str, private: bool) -> Result<Url, String> {
-    let url = Url::parse(text).map_err(|error| format!("its address cannot be read: {error}"))?;
+    let url = Url::parse(text).map_err(|error| format!("invalid URL: {error}"))?;
     let is_plain =
         url.username().is_empty() && url.password().is_none() && url.fragment().is_none();
     if !is_plain {
-        return Err("its address has a user, a password or a fragment".to_owned());
+        return Err("the URL must not contain a user name, password or fragment".to_owned());
     }
     match url.scheme() {
         "https" => {}
         "http" if private => {}
         _ => {
-            return Err("use an `https:` address; `http:` needs `\"private\": true`".to_owned());
+            return Err("use an `https:` URL; `http:` requires `\"private\": true`".to_owned());
         }
     }
     Ok(url)

@@ -1,7 +1,8 @@
-//! Which destinations take messages, as this process sees it.
+//! Per-process health tracking for destinations.
 //!
-//! A destination that fails rests, longer each time, and so do all messages for it. So thousands of them
-//! cost little while it is away, and a destination that hangs occupies few places.
+//! When a destination fails, all of its messages back off exponentially, so thousands of queued messages cost
+//! little during an outage. A concurrency limit keeps an unresponsive destination from occupying more than a few
+//! slots.
 
 use std::{
     collections::HashMap,
@@ -12,16 +13,16 @@ use std::{
 use contracts::ids::DestinationName;
 use tokio::time::Instant;
 
-/// The number of messages that are sent to one destination at once.
+/// The maximum number of concurrent deliveries to one destination.
 const AT_ONCE_MAX: u32 = 4;
 
-/// The time until a message is tried again that found no place.
+/// The retry delay for a message that found no free slot.
 const NO_PLACE: Duration = Duration::from_secs(1);
 
 const REST_MIN: Duration = Duration::from_secs(1);
 const REST_MAX: Duration = Duration::from_mins(15);
 
-/// The failures in a row after which a destination is said to fail.
+/// The number of consecutive failures after which a destination is reported as failing.
 const FAILURES: u32 = 3;
 
 #[derive(Default)]
@@ -36,14 +37,14 @@ struct State {
     paused_until: Option<Instant>,
 }
 
-/// A place for one message, until it is dropped.
+/// A delivery slot for one message, released on drop.
 pub struct Place<'a> {
     health: &'a Health,
     name: DestinationName,
 }
 
 impl Health {
-    /// Takes a place, or returns the time to wait for one.
+    /// Acquires a slot, or returns how long to wait before trying again.
     pub fn enter(&self, name: &DestinationName) -> Result<Place<'_>, Duration> {
         let mut states = self.states();
         let state = states.entry(name.clone()).or_default();
@@ -65,13 +66,13 @@ impl Health {
     }
 
     fn states(&self) -> MutexGuard<'_, HashMap<DestinationName, State>> {
-        // A panic cannot leave this state half-changed, so a poisoned lock is safe to use.
+        // A panic cannot leave this state partially updated, so a poisoned lock is safe to use.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Place<'_> {
-    /// Notes that the destination took a message.
+    /// Records a successful delivery.
     pub fn took(&self) {
         self.change(|state| {
             state.failures = 0;
@@ -79,8 +80,8 @@ impl Place<'_> {
         });
     }
 
-    /// Notes that it took none. Returns true if it has failed several times in a row. Messages that were
-    /// sent at the same time fail together, and count once.
+    /// Records a failed delivery. Returns true if the destination has failed several times in a row. Concurrent
+    /// deliveries that fail together count as one failure.
     pub fn failed(&self) -> bool {
         self.change(|state| {
             let now = Instant::now();
@@ -110,7 +111,7 @@ impl Drop for Place<'_> {
     }
 }
 
-/// The time between two tries, after so many failures.
+/// Returns the backoff delay after the given number of failures.
 pub fn rest(failures: u32) -> Duration {
     let doubled = 1_u32 << failures.saturating_sub(1).min(16);
     REST_MIN.saturating_mul(doubled).min(REST_MAX)

@@ -1,18 +1,18 @@
-//! The key of the timer that stands for one message to one destination.
+//! The timer key that represents one message to one destination.
 
 use contracts::{ids::DestinationName, notice::Happening};
 
 use crate::send::mail::Pending;
 
-/// One message, and how often it was tried before.
+/// A queued message and its number of previous delivery attempts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Letter {
     pub happening: Happening,
     pub destination: DestinationName,
-    /// The version of the event that it tells of.
+    /// The version of the event that the message reports.
     pub version: u64,
     pub tries: u32,
-    /// The remaining recipients of a mail that the others have received.
+    /// The recipients still to be retried after an email was delivered to the others.
     pub pending: Option<Pending>,
 }
 
@@ -32,7 +32,7 @@ impl Letter {
         )
     }
 
-    /// Reads what [`Self::key`] wrote. `None` for the timers of other things.
+    /// Parses a key produced by [`Self::key`]. Returns `None` for other kinds of timers.
     pub fn parse(key: &str) -> Option<Self> {
         let mut parts = key.split(':');
         let letter = Self {

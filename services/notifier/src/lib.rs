@@ -1,16 +1,16 @@
-//! The notifier: tells people what waits for them, and what went wrong.
+//! The notifier, which sends notifications about pending approvals and failures.
 //!
-//! It consumes events and decides nothing: without it, every execution goes the same way. For each
-//! event and destination it arms a timer of its own, and what comes due is sent. So a destination that
-//! takes nothing delays only what is for itself, and nothing is forgotten when a process dies.
+//! It consumes events and makes no decisions, so executions behave the same without it. It sets a separate timer
+//! for each event and destination, and sends the message when the timer fires. A failing destination therefore
+//! delays only its own messages, and no message is lost if a process crashes.
 //!
-//! * [`outbox`]: from events to timers, and the answers to requests
-//! * [`delivery`]: messages that are due: sent, and sent again
-//! * [`letter`]: the key of such a timer
-//! * [`notice`]: what a message says
-//! * [`send`]: webhooks, Slack, mail
-//! * [`destinations`]: the operator's file of destinations; [`health`]: which of them take messages
-//! * [`report`]: how destinations stand, as events
+//! * [`outbox`]: converts events to timers and responds to requests
+//! * [`delivery`]: sends and retries due messages
+//! * [`letter`]: the timer key of a message
+//! * [`notice`]: message content
+//! * [`send`]: webhook, Slack and email transports
+//! * [`destinations`]: the operator's destinations file; [`health`]: destination health and backoff
+//! * [`report`]: records destination status as events
 
 mod delivery;
 pub mod destinations;
@@ -34,12 +34,14 @@ use journal::delivery::{ConsumerSpec, Purpose};
 use self::{destinations::Destinations, notice::Console, outbox::Outbox};
 
 /// Starts the notifier.
-#[expect(clippy::unused_async, reason = "the signature that every service has")]
+#[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let destinations = Destinations::open(config.notices_file.as_deref())?;
     if destinations.current().is_empty() {
         let file = names::NOTICES_FILE;
-        tracing::warn!("nobody is told anything: `{file}` names no file with a destination");
+        tracing::warn!(
+            "no notifications will be sent: set `{file}` to a file with at least one destination"
+        );
     }
     let console = config.console_url.as_deref().map(Console::at).transpose()?;
     let outbox = Outbox::new(destinations, console);

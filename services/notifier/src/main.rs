@@ -1,4 +1,4 @@
-//! The notifier as a process.
+//! The notifier executable.
 
 use std::process::ExitCode;
 

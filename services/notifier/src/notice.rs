@@ -1,7 +1,7 @@
-//! The content of a notice: what happened, why, who requested it, and where it is decided.
+//! The content of a notification: what happened, why, who requested it, and a link to act on it.
 //!
-//! A notice omits the text of the intent, input values and comments. They may contain personal data, so they stay
-//! behind the link, where grants decide who reads them.
+//! A notification omits the intent text, input values and comments. They may contain personal data, so they are
+//! available only through the link, where grants control access.
 
 use contracts::{
     event::{Event, EventName},
@@ -29,15 +29,15 @@ use reqwest::Url;
 use serde::Serialize;
 use uuid::Uuid;
 
-/// The longest reason that is told. The console has all of it.
+/// The maximum length of the reason in a notification. The console shows the full text.
 const WHY_CHARS_MAX: usize = 500;
 
-/// The address at which people reach the console.
+/// The public URL of the console.
 #[derive(Debug, Clone)]
 pub struct Console(String);
 
 #[derive(Debug, thiserror::Error)]
-#[error("`{0}` is no address of the console: use one such as `https://control-plane.example.com`")]
+#[error("invalid console URL `{0}`: use a URL such as `https://control-plane.example.com`")]
 pub struct InvalidConsole(String);
 
 impl Console {
@@ -53,11 +53,11 @@ impl Console {
     }
 }
 
-/// A notice, as webhooks get it in `data`.
+/// A notification, in the format of the `data` field of a webhook payload.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Notice {
-    /// The same in every message about this happening to this destination.
+    /// An ID shared by all delivery attempts for this trigger and destination.
     #[serde(skip)]
     pub id: Uuid,
     #[serde(skip)]
@@ -65,14 +65,14 @@ pub struct Notice {
     #[serde(skip)]
     pub at: Timestamp,
     pub workspace: WorkspaceId,
-    /// One line for people.
+    /// A one-line, human-readable summary.
     pub title: String,
     /// The reason.
     pub why: String,
-    /// The page of the console that has it, and where it is decided.
+    /// The console page on which to view the details and take action.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
-    /// Who asked for the execution.
+    /// The requester of the execution.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub requested_by: Option<PrincipalId>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -94,7 +94,7 @@ pub struct Notice {
     pub amount_text: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub risk_tier: Option<RiskTier>,
-    /// Who influenced the inputs, and the paths of the values that they changed.
+    /// The principals who influenced the inputs, and the paths of the values that they changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<InputChange>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -133,15 +133,15 @@ impl Notice {
         }
     }
 
-    /// A message that tells nothing but that messages arrive.
+    /// Creates a test notification, which only verifies delivery.
     pub fn test(
         workspace: &WorkspaceId,
         event: EventId,
         at: Timestamp,
         console: Option<&Console>,
     ) -> Self {
-        let title = format!("Test of the notices of workspace `{workspace}`");
-        let why = "somebody asked for this message; there is nothing to do";
+        let title = format!("Test notification for workspace `{workspace}`");
+        let why = "a user requested this test; no action is required";
         Self {
             id: event.uuid(),
             url: console.map(|console| format!("{}/", console.0)),
@@ -149,14 +149,14 @@ impl Notice {
         }
     }
 
-    /// The type of the message for programs.
+    /// Returns the machine-readable message type.
     pub fn kind(&self) -> &'static str {
         self.happening.map_or("notice.test", Happening::as_str)
     }
 
-    /// The facts below the title, each with its name.
+    /// Returns the labeled details shown below the title.
     pub fn lines(&self) -> Vec<(&'static str, String)> {
-        let mut lines = vec![("Why", self.why.clone())];
+        let mut lines = vec![("Reason", self.why.clone())];
         lines.extend(
             self.risk_tier
                 .map(|tier| ("Risk", tier.as_str().to_owned())),
@@ -171,21 +171,21 @@ impl Notice {
                 .map(|it| ("Comments", format!("{it}: read them before you vote"))),
         );
         if let Some(until) = self.expires_at {
-            lines.push(("Until", minutes(until)));
+            lines.push(("Expires", minutes(until)));
         }
         if let Some(by) = &self.requested_by {
-            lines.push(("Asked for by", by.to_string()));
+            lines.push(("Requested by", by.to_string()));
         }
         lines.push(("Workspace", self.workspace.to_string()));
         lines
     }
 }
 
-/// Tells of an event. `None` if that is outdated: nobody is asked for a vote that would not count any
-/// more. `history` has all events of the aggregate.
+/// Builds the notification for an event. Returns `None` if it is outdated, so that approvers are not asked for a
+/// vote that can no longer count. `history` contains all events of the aggregate.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "people are told of these events and of no others"
+    reason = "only these events produce notifications"
 )]
 pub fn compose(
     happening: Happening,
@@ -246,18 +246,15 @@ fn waits(
     let title = match happening {
         Happening::ApprovalExpires => {
             format!(
-                "Soon too late: {what} still waits for {}",
+                "Expiring soon: {what} still needs {}",
                 count(missing, "vote")
             )
         }
         Happening::ApprovalEscalated => {
-            format!(
-                "Escalated: {what} still waits for {}",
-                count(missing, "vote")
-            )
+            format!("Escalated: {what} still needs {}", count(missing, "vote"))
         }
         Happening::ApprovalWaits | Happening::ExecutionFailed | Happening::IncidentRaised => {
-            format!("{what} waits for {}", count(missing, "vote"))
+            format!("{what} needs {}", count(missing, "vote"))
         }
     };
     Some(Notice {
@@ -281,10 +278,10 @@ fn waits(
 fn failure(workspace: &WorkspaceId, failed: &ExecutionFailed, known: Option<&Known>) -> Notice {
     let code = failed.error_code.as_str();
     let title = match &failed.step_id {
-        Some(step) => format!("An execution failed at step `{step}`: {code}"),
-        None => format!("An execution failed: {code}"),
+        Some(step) => format!("Execution failed at step `{step}`: {code}"),
+        None => format!("Execution failed: {code}"),
     };
-    // Unlike the event, the record begins with unknown outcomes and effects that were not reversed.
+    // Unlike the event, the record's message starts with unknown outcomes and uncompensated effects.
     let last = known.filter(|known| known.run_id() == failed.run_id);
     let recorded = last.and_then(|known| record(known).failure?.message);
     let why = recorded.as_deref().or(failed.error_message.as_deref());
@@ -298,7 +295,8 @@ fn failure(workspace: &WorkspaceId, failed: &ExecutionFailed, known: Option<&Kno
     }
 }
 
-/// Reports the rejected plan of a scheduled run. Returns `None` for any other, whose submitter receives the error.
+/// Reports the rejected plan of a scheduled run. Returns `None` for other executions, whose requester receives the
+/// error directly.
 fn rejected_run(workspace: &WorkspaceId, rejected: &PlanRejected, known: &Known) -> Option<Notice> {
     let schedule = &known.intent.schedule.as_ref()?.id;
     let title = format!("A run of schedule `{schedule}` was rejected");
@@ -332,9 +330,9 @@ fn without_values(mut change: InputChange) -> InputChange {
     change
 }
 
-/// The id of the messages about an event to a destination.
+/// Returns the ID shared by all messages about an event to a destination.
 pub fn id(event: &Recorded, happening: Happening, destination: &str) -> Uuid {
-    /// A random namespace for these ids.
+    /// A randomly chosen namespace for these IDs.
     const NAMESPACE: Uuid = Uuid::from_u128(0x5b7e_2c90_41d3_4f6a_9c18_e2a0_7d4b_6f35);
     let name = format!("{}\n{}\n{destination}", event.subject, happening.as_str());
     uuid_v5(&NAMESPACE, name.as_bytes())
@@ -348,7 +346,7 @@ fn shortened(text: &str) -> String {
     plain(&told)
 }
 
-/// An instant as people read it: `2026-03-01 14:05 UTC`.
+/// Formats a timestamp for display, such as `2026-03-01 14:05 UTC`.
 fn minutes(at: Timestamp) -> String {
     let text = at.to_string();
     let minutes = text.get(..16).unwrap_or(&text);

@@ -1,5 +1,4 @@
-//! The messages that follow from an event, each of which waits as a timer of its own; and the answers to
-//! requests.
+//! Queues the messages for an event, each as a separate timer, and responds to requests.
 
 use std::time::Duration;
 
@@ -33,7 +32,7 @@ use crate::{
     send::{SendError, send},
 };
 
-/// The time after which nobody waits for an answer any more.
+/// The time after which the caller has stopped waiting for a response.
 const ANSWER_WITHIN_MS: u64 = 60 * 1000;
 
 /// The first rules version whose rejected runs are reported. Otherwise an upgrade would report all earlier ones.
@@ -54,7 +53,7 @@ impl Handle for Outbox {
         if let Some(letter) = wake.timer.as_deref().and_then(Letter::parse) {
             return self.deliver(host, &wake.aggregate, &letter, received).await;
         }
-        // Any other timer stands for an event that could not be handled at its time.
+        // Any other timer is a retry of an event that could not be handled when it arrived.
         let history = history(host, &wake.aggregate).await?;
         self.take(host, at(&history, wake.version)?, received).await
     }
@@ -69,8 +68,8 @@ impl Outbox {
         }
     }
 
-    /// Counts what became of a message. Names that the operator's file does not have come from callers,
-    /// and share one series.
+    /// Counts a delivery outcome. Names missing from the destinations file are caller-supplied, so they share one
+    /// metric series.
     pub(super) fn count(&self, host: &Host, name: &DestinationName, fate: Fate) {
         let all = self.destinations.current();
         let name = if all.contains_key(name) {
@@ -81,10 +80,10 @@ impl Outbox {
         host.metrics.notices.ended(name, fate);
     }
 
-    /// Arms a timer for each destination that is to be told of an event, or answers a request.
+    /// Sets a timer for each destination that is subscribed to an event, or responds to a request.
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "the notifier consumes these events and no others"
+        reason = "the notifier consumes only these events"
     )]
     async fn take(&self, host: &Host, event: &Recorded, received: Instant) -> Result<(), Trouble> {
         let catalogue = host.catalogue.confirmed_since(received).await?;
@@ -102,7 +101,7 @@ impl Outbox {
                 for destination in notices.told(Happening::ApprovalExpires, event.time()) {
                     let at =
                         notices.reminds_at(destination, blocked.blocked_at, blocked.expires_at);
-                    // Who is told only now, because this process was away, needs no reminder as well.
+                    // Skip the reminder if downtime delayed the first notification until now.
                     if at > now || !notices.is_told(Happening::ApprovalWaits, destination) {
                         let happening = Happening::ApprovalExpires;
                         let wait = Duration::from_millis(at.since_ms(now));
@@ -142,7 +141,7 @@ impl Outbox {
         Ok(())
     }
 
-    /// Says how the destinations stand that new rules name.
+    /// Reports the status of the destinations that new rules refer to.
     async fn answer_set(
         &self,
         host: &Host,
@@ -161,7 +160,7 @@ impl Outbox {
             let known = all.get(name).map(AsRef::as_ref);
             let before = notices.destinations.get(name);
             match before {
-                // A failure goes on until a message is taken.
+                // A destination remains failing until a delivery succeeds.
                 Some(before) if before.state == DestinationState::Failing && known.is_some() => {
                     before.clone()
                 }
@@ -192,7 +191,7 @@ impl Outbox {
                 let sent = send(known, &notice, None, now).await;
                 if let Err(error) = &sent {
                     let reason = error.for_log();
-                    tracing::warn!(destination = %test.destination, reason, "a test notice failed");
+                    tracing::warn!(destination = %test.destination, reason, "test notification failed");
                 }
                 self.count(host, &test.destination, fate(&sent));
                 sent.err()
@@ -218,7 +217,7 @@ fn fate(sent: &Result<(), SendError>) -> Fate {
     }
 }
 
-/// How a destination stands after a message, or as far as the file tells it.
+/// Returns the status of a destination, based on the destinations file and the delivery result, if any.
 pub fn stands(
     name: &DestinationName,
     known: Option<&Known>,
@@ -227,7 +226,8 @@ pub fn stands(
 ) -> Destination {
     let (state, error) = match (known, failed) {
         (None, _) => {
-            let error = "the operator's file has no destination of this name";
+            let error =
+                "no destination with this name is configured in the operator's destinations file";
             (DestinationState::Unknown, Some(error.to_owned()))
         }
         (Some(_), Some(failed)) => (DestinationState::Failing, Some(failed.to_string())),
@@ -242,7 +242,7 @@ pub fn stands(
     }
 }
 
-/// Has everybody told at once who is told of a happening.
+/// Queues an immediate notification for each subscribed destination.
 async fn tell(
     host: &Host,
     event: &Recorded,
@@ -272,7 +272,7 @@ async fn arm_first(
     arm(host, &event.subject.aggregate, &letter, wait).await
 }
 
-/// Has a message come due after a time.
+/// Schedules a message for delivery after `wait`.
 pub async fn arm(
     host: &Host,
     aggregate: &AggregateId,
@@ -294,7 +294,7 @@ pub async fn arm(
     Ok(())
 }
 
-/// All events of an aggregate, as its leader has them: what is told must still be so.
+/// Loads all events of an aggregate from the leader, so that notifications reflect the current state.
 pub async fn history(host: &Host, aggregate: &AggregateId) -> Result<Vec<Recorded>, Trouble> {
     let events = host.journal.load(aggregate, Read::Confirmed).await?;
     events
@@ -306,9 +306,9 @@ pub async fn history(host: &Host, aggregate: &AggregateId) -> Result<Vec<Recorde
         .collect()
 }
 
-/// The event at a version of a history.
+/// Returns the event with the given version.
 pub fn at(history: &[Recorded], version: u64) -> Result<&Recorded, Trouble> {
     let mut events = history.iter();
     let event = events.find(|event| event.version() == version);
-    event.ok_or_else(|| Trouble::Transient(format!("version {version} is not there yet")))
+    event.ok_or_else(|| Trouble::Transient(format!("version {version} is not available yet")))
 }

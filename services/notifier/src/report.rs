@@ -1,4 +1,4 @@
-//! How destinations stand, as events of the workspaces that use them.
+//! Records destination status as events in the workspaces that use the destinations.
 
 use contracts::{
     event::Event,
@@ -16,7 +16,7 @@ use host::{
 };
 use telemetry::trace::told::Parent;
 
-/// Stores a report. `answers` is the version of the request that it answers, if there is one.
+/// Stores a status report. `answers` is the version of the request that it responds to, if any.
 pub async fn store(
     host: &Host,
     workspace: &WorkspaceId,

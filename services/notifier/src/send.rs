@@ -1,8 +1,8 @@
-//! One message to one destination.
+//! Sends one message to one destination.
 //!
-//! * [`webhook`]: signed requests, by the rules of Standard Webhooks
-//! * [`slack`]: incoming webhooks of Slack, and of what understands the same
-//! * [`mail`]: mail by SMTP
+//! * [`webhook`]: requests signed according to Standard Webhooks
+//! * [`slack`]: incoming webhooks of Slack and compatible services
+//! * [`mail`]: email over SMTP
 
 pub mod mail;
 pub mod slack;
@@ -22,31 +22,31 @@ use crate::{
 
 type Source = Box<dyn Error + Send + Sync>;
 
-/// The longest `Retry-After` that is honoured. A faulty header must not silence a destination for a day.
+/// The maximum `Retry-After` that is honored. A bad header must not silence a destination for a day.
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 
-/// The time that a destination has for one message. It is shorter than the time after which the broker
-/// gives the message to another process.
+/// The delivery timeout for one message. It is shorter than the time after which the broker redelivers the message
+/// to another process.
 pub const WITHIN: Duration = Duration::from_secs(10);
 
-/// The reason why a message was not taken. Its text names no address and no secret, because callers of
-/// the API may read it; the source is for the log.
+/// A delivery error. Its message contains no address or secret, because API callers can read it. The source error
+/// is only logged.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
-    #[error("it did not answer within {} seconds", WITHIN.as_secs())]
+    #[error("the destination did not respond within {} seconds", WITHIN.as_secs())]
     TimedOut,
-    #[error("it answers {status}")]
+    #[error("the destination returned {status}")]
     Refused {
         status: StatusCode,
         retry_after: Option<Duration>,
     },
-    #[error("it answers {0}, and redirects are not followed: set its new address")]
+    #[error("the destination returned {0}, and redirects are not followed: configure the new URL")]
     Redirected(StatusCode),
-    #[error("the mail server rejected the message: the notifier's log has its response")]
+    #[error("the mail server rejected the message: see the notifier's log for the response")]
     Mail(#[source] Source),
     /// The other recipients have received the message.
     #[error(
-        "the mail server did not accept {failed} of {total} recipients: the notifier's log lists them"
+        "the mail server rejected {failed} of {total} recipients: see the notifier's log for the list"
     )]
     Recipients {
         failed: usize,
@@ -59,13 +59,13 @@ pub enum SendError {
     Credentials(#[source] Source),
     #[error("the mail server does not offer {0} authentication")]
     Mechanism(String),
-    #[error("no OAuth token is available: the notifier's log has the reason")]
+    #[error("cannot obtain an OAuth token: see the notifier's log for the reason")]
     Token(#[source] TokenError),
-    #[error("it cannot be reached: {}", outbound::root_cause(.0.as_ref()))]
+    #[error("the destination is unreachable: {}", outbound::root_cause(.0.as_ref()))]
     Unreachable(#[source] Source),
     #[error(transparent)]
     Private(#[from] Private),
-    #[error("the operator's settings for it are faulty")]
+    #[error("the operator's settings for the destination are invalid")]
     Settings(#[source] Source),
 }
 
@@ -78,15 +78,18 @@ impl SendError {
         }
     }
 
-    /// The reason with its sources, for the log. It omits the URL, which is a secret for Slack.
+    /// Formats the error and its sources for logging. Omits the URL, which is a secret for Slack.
     pub fn for_log(&self) -> String {
         if let Self::Unreachable(source) = self {
-            return format!("it cannot be reached: {}", outbound::cause(source.as_ref()));
+            return format!(
+                "the destination is unreachable: {}",
+                outbound::cause(source.as_ref())
+            );
         }
         outbound::cause(self)
     }
 
-    /// The delay that the destination requested.
+    /// Returns the retry delay that the destination requested.
     pub fn retry_after(&self) -> Option<Duration> {
         let Self::Refused { retry_after, .. } = self else {
             return None;
@@ -95,8 +98,8 @@ impl SendError {
     }
 }
 
-/// Sends a message, and returns once the destination has accepted it. `pending` limits a mail to some of
-/// its recipients.
+/// Sends a message and returns once the destination has accepted it. `pending` limits an email to some of its
+/// recipients.
 pub async fn send(
     known: &Known,
     notice: &Notice,

@@ -13,7 +13,7 @@ use reqwest::{Client, Url};
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// Mail by SMTP.
+/// Email delivery over SMTP.
 #[derive(Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(inline)]
@@ -22,10 +22,10 @@ pub struct Settings {
     server: String,
     #[serde(default)]
     user: Option<String>,
-    /// A file with the user's password.
+    /// A file that contains the user's password.
     #[serde(default)]
     password_file: Option<PathBuf>,
-    /// A file with an OAuth access token for XOAUTH2, which another program keeps current.
+    /// A file that contains an OAuth access token for XOAUTH2. Another program must refresh the token.
     #[serde(default)]
     token_file: Option<PathBuf>,
     /// An OAuth client that obtains access tokens for XOAUTH2.
@@ -40,7 +40,7 @@ pub struct Settings {
     from: String,
     #[schemars(length(min = 1, max = 50))]
     to: Vec<String>,
-    /// Whether the server may be in a private network, and without encryption.
+    /// Whether to allow private network addresses and unencrypted connections.
     #[serde(default)]
     private: bool,
 }
@@ -62,7 +62,7 @@ pub struct Mail {
 pub enum Encryption {
     Implicit,
     StartTls,
-    /// STARTTLS if the server offers it. Only for a private network.
+    /// STARTTLS if the server offers it. Allowed only on a private network.
     IfOffered,
 }
 

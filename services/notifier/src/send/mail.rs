@@ -1,4 +1,4 @@
-//! Mail by SMTP.
+//! Email delivery over SMTP.
 
 use std::{error::Error, fmt, str::FromStr};
 
@@ -22,17 +22,17 @@ use crate::{
     notice::Notice,
 };
 
-/// The recipients that a retry is for.
+/// The recipients to retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pending {
     /// A fingerprint of `to`. If the list has changed, the retry goes to all recipients.
     list: u64,
-    /// One bit per position in `to`. Positions from 64 on share the bits of earlier ones.
+    /// One bit per position in `to`. Positions 64 and above wrap around and share bits with earlier ones.
     positions: u64,
 }
 
-/// Sends a notice to all recipients, or to the pending ones. One that the server rejects does not affect
-/// the others.
+/// Sends a notification to all recipients, or only to the pending ones. A rejected recipient does not affect the
+/// others.
 pub async fn send(
     target: &Mail,
     notice: &Notice,
@@ -53,7 +53,7 @@ pub async fn send(
 }
 
 async fn connect(target: &Mail) -> Result<AsyncSmtpConnection, SendError> {
-    // Connect to the addresses that the guard checked, not to the name.
+    // Connect to the validated IP addresses rather than resolving the name again.
     let addresses = address::lookup(&target.host, target.port, target.private).await;
     let addresses = addresses.map_err(SendError::unreachable)?;
     let name = ClientId::Domain(target.helo_name.clone());
@@ -217,7 +217,7 @@ fn compose(target: &Mail, notice: &Notice) -> Result<Message, Box<dyn Error + Se
         .header(header::MIME_VERSION_1_0)
         .header(ContentType::TEXT_PLAIN);
     let mut mail = mail.body(lines.join("\r\n"))?;
-    // These suppress out-of-office replies. Exchange honours only the second.
+    // These headers suppress out-of-office replies. Exchange honors only the second.
     for (name, value) in [
         ("Auto-Submitted", "auto-generated"),
         ("X-Auto-Response-Suppress", "OOF, AutoReply"),

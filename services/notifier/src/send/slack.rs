@@ -1,4 +1,4 @@
-//! Incoming webhooks of Slack. Mattermost, Rocket.Chat and others accept the same format.
+//! Slack incoming webhooks. Mattermost, Rocket.Chat and others accept the same format.
 
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde_json::json;
@@ -21,13 +21,13 @@ fn text(notice: &Notice) -> String {
     let facts = notice.lines().into_iter();
     lines.extend(facts.map(|(name, text)| format!("{name}: {}", inert(&text))));
     if let Some(url) = &notice.url {
-        lines.push(format!("<{}|Open it in the console>", escaped(url)));
+        lines.push(format!("<{}|Open in the console>", escaped(url)));
     }
     lines.join("\n")
 }
 
-/// Makes a string unable to mention, link or format. Slack's mrkdwn and Mattermost's Markdown share no
-/// escape character, but both treat code spans literally. So every word that is not plain becomes one.
+/// Neutralizes mentions, links and formatting in a string. Slack's mrkdwn and Mattermost's Markdown have no common
+/// escape character, but both treat code spans literally, so every word that is not plain text is wrapped in one.
 fn inert(text: &str) -> String {
     let words = text.split_whitespace().map(|word| {
         let rest = word.trim_start_matches(['(', '"']);
@@ -67,8 +67,8 @@ mod tests {
     #[test]
     fn ordinary_text_is_unchanged() {
         for text in [
-            "`support.refunds/refund` of 24.50 EUR waits for 1 vote",
-            "An execution failed at step `look`: STEP_FAILED",
+            "`support.refunds/refund` of 24.50 EUR needs 1 vote",
+            "Execution failed at step `look`: STEP_FAILED",
             "2026-03-02 14:05 UTC (a human's Größe)",
         ] {
             assert_eq!(inert(text), text);

@@ -1,4 +1,4 @@
-//! Signed requests, by the rules of Standard Webhooks (<https://www.standardwebhooks.com>).
+//! Requests signed according to Standard Webhooks (<https://www.standardwebhooks.com>).
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::time::Timestamp;
@@ -9,11 +9,11 @@ use serde_json::json;
 use super::{SendError, post};
 use crate::{destinations::Webhook, notice::Notice};
 
-/// The prefix of a secret in its text form.
+/// The prefix of an encoded secret.
 const PREFIX: &str = "whsec_";
 
 #[derive(Debug, thiserror::Error)]
-#[error("the secret is no `whsec_` with the base64 of 24 to 64 bytes")]
+#[error("invalid webhook secret: expected `whsec_` followed by 24 to 64 base64-encoded bytes")]
 pub struct InvalidSecret;
 
 pub async fn send(target: &Webhook, notice: &Notice, now: Timestamp) -> Result<(), SendError> {
@@ -29,7 +29,7 @@ pub async fn send(target: &Webhook, notice: &Notice, now: Timestamp) -> Result<(
     post(&target.endpoint, headers, body).await
 }
 
-/// Reads the secrets of a file, one a line. With two of them, receivers can change from one to the other.
+/// Parses the secrets in a file, one per line. Listing two lets receivers rotate from one to the other.
 pub fn keys(text: &str) -> Result<Vec<hmac::Key>, InvalidSecret> {
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let keys = lines.map(|line| {
@@ -69,7 +69,7 @@ fn headers(id: &str, seconds: i64, signatures: &str) -> Result<HeaderMap, Invali
 mod tests {
     use super::*;
 
-    /// The example of the specification's reference libraries.
+    /// Uses the example from the specification's reference libraries.
     #[test]
     fn a_signature_is_that_of_standard_webhooks() {
         let keys = keys("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\n").unwrap();
