@@ -1,5 +1,5 @@
-//! The account of an execution in words: who asked, which rules judged it, which inputs its steps
-//! had, and who voted on what.
+//! The audit report of an execution: the requester, the policies that were evaluated, the inputs of each step, and
+//! the votes.
 
 use std::collections::BTreeMap;
 
@@ -57,7 +57,7 @@ struct Planned {
     source: Value,
 }
 
-/// The verdict on the plan, and the rules behind it.
+/// The verdict on the plan and the policy version that produced it.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Judged {
@@ -66,7 +66,7 @@ struct Judged {
     at: Timestamp,
     #[serde(skip_serializing_if = "Option::is_none")]
     policy_version: Option<Digest>,
-    /// The person who activated these rules, and when.
+    /// Who activated this policy version, and when.
     #[serde(skip_serializing_if = "Option::is_none")]
     policy_activated: Option<Activated>,
 }
@@ -78,13 +78,12 @@ struct Activated {
     at: Timestamp,
 }
 
-/// Activations by the hash of their bundle. A bundle that was activated again has its last
-/// activation.
+/// Policy activations by bundle hash. Only the latest activation of each bundle is kept.
 #[derive(Default)]
 pub struct Activations(BTreeMap<Digest, Activated>);
 
 impl Activations {
-    /// Reads the next event of the catalogue.
+    /// Applies the next catalog event.
     pub fn take(&mut self, recorded: &Recorded) {
         if let Event::PolicyActivationRequested(event) = &recorded.event {
             let activated = Activated {
@@ -101,9 +100,9 @@ impl Activations {
 struct Step {
     #[serde(flatten)]
     summary: StepSummary,
-    /// The policies that decided on the step.
+    /// The policies that determined the step's verdict.
     policy_ids: Vec<String>,
-    /// The inputs with every referenced output filled in. Secrets appear by name only.
+    /// The inputs with all output references resolved. Secrets appear by name only.
     #[serde(skip_serializing_if = "Option::is_none")]
     inputs: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -117,17 +116,17 @@ struct Vote {
     approves: bool,
     by: Actor,
     at: Timestamp,
-    /// The reason why the step waited.
+    /// The reason the step required approval.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     inputs_digest: Option<Digest>,
     #[serde(skip_serializing_if = "Option::is_none")]
     inputs: Option<Value>,
-    /// True if the voter's program named the inputs that it showed.
+    /// True if the voter's client specified the digest of the inputs that it displayed.
     names_inputs: bool,
     names_plan: bool,
-    /// The voter's own words.
+    /// The voter's note or rejection reason.
     #[serde(skip_serializing_if = "Option::is_none")]
     note: Option<String>,
 }
@@ -141,16 +140,16 @@ struct Reading<'a> {
     activated: BTreeMap<Digest, Activated>,
     rules: BTreeMap<StepId, &'a StepVerdict>,
     inputs: BTreeMap<Digest, Value>,
-    /// The digest of the last inputs of each step.
+    /// The digest of each step's latest inputs.
     given: BTreeMap<StepId, Digest>,
-    /// The results of steps that are over.
+    /// The results of finished steps.
     outputs: BTreeMap<StepId, Given<'a>>,
     blocks: BTreeMap<BlockId, &'a StepBlocked>,
     votes: Vec<Vote>,
 }
 
 impl Account {
-    /// Builds the account from all events of the execution, in their order.
+    /// Builds the report from all events of the execution, in log order.
     pub fn of(activations: Activations, execution: &[Recorded]) -> Self {
         let mut reading = Reading {
             activated: activations.0,
@@ -167,7 +166,7 @@ impl Account {
 impl<'a> Reading<'a> {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "the other events say nothing that is not in the record of the execution"
+        reason = "the execution record already covers the other events"
     )]
     fn take(&mut self, event: &'a Event) {
         match event {

@@ -1,4 +1,4 @@
-//! Client for the operations of a control plane, with one credential: over HTTP, or over [`nats`].
+//! A client that calls control plane operations with one credential, over HTTP or [`nats`].
 
 mod nats;
 
@@ -19,7 +19,7 @@ use crate::{
     failure::{Failure, Refusal},
 };
 
-/// A client that has only a token: its identity and workspace are not known yet.
+/// A client that has a token but has not looked up its principal and workspace yet.
 #[derive(Clone)]
 pub struct Bare {
     http: reqwest::Client,
@@ -28,7 +28,7 @@ pub struct Bare {
     token: String,
 }
 
-/// The owner of a token, as the control plane reports it.
+/// The principal that a token belongs to, as reported by the control plane.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Me {
@@ -47,7 +47,7 @@ impl Bare {
         }
     }
 
-    /// The same client with another token.
+    /// Returns a copy of this client that uses a different token.
     #[must_use]
     pub fn with_token(&self, token: &str) -> Self {
         Self {
@@ -56,12 +56,12 @@ impl Bare {
         }
     }
 
-    /// Asks who owns the token.
+    /// Looks up the principal that the token belongs to.
     pub async fn me(&self) -> Result<Me, Failure> {
         self.get("/v1/me").await
     }
 
-    /// The client of the token's owner.
+    /// Looks up the token's principal and returns a client for it.
     pub async fn identified(self) -> Result<Api, Failure> {
         let me = self.me().await?;
         Ok(Api {
@@ -82,17 +82,16 @@ impl Bare {
         let response = accepted(response.map_err(|error| unreachable_at(&url, error))?).await?;
         response.json().await.map_err(|error| {
             Failure::Other(
-                anyhow::Error::new(error)
-                    .context(format!("`{url}` gave an answer that cannot be read")),
+                anyhow::Error::new(error).context(format!("invalid response from `{url}`")),
             )
         })
     }
 }
 
-/// A command may wait 10 s for its outcome before it answers that it is pending.
+/// The request timeout. The server may wait 10 s for a command's outcome before it reports the command as pending.
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 
-/// How operations are asked for.
+/// The transport used to call operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum Over {
     #[default]
@@ -100,7 +99,7 @@ pub enum Over {
     Nats,
 }
 
-/// The client of one identity, for commands and queries.
+/// A client that sends commands and queries as one identity.
 #[derive(Clone)]
 pub struct Api {
     http: reqwest::Client,
@@ -144,7 +143,7 @@ impl Api {
         })
     }
 
-    /// The address of a page of the console.
+    /// Returns the URL of a console page.
     pub fn page(&self, path: &str) -> String {
         format!("{}{path}", self.commands)
     }
@@ -157,8 +156,7 @@ impl Api {
         self.ask_once(operation, input, None).await
     }
 
-    /// Like [`Self::ask`], with an idempotency key: repeated under the same key, it is the same
-    /// request.
+    /// Like [`Self::ask`], with an idempotency key. Retries with the same key count as one request.
     pub async fn ask_once<O: DeserializeOwned>(
         &self,
         operation: OperationName,
@@ -172,8 +170,7 @@ impl Api {
             let answer = nats.ask(name, input, key).await?;
             return serde_json::from_slice(&decimal::tag(&answer)).map_err(|error| {
                 Failure::Other(
-                    anyhow::Error::new(error)
-                        .context(format!("`{name}` gave an answer that cannot be read")),
+                    anyhow::Error::new(error).context(format!("invalid response from `{name}`")),
                 )
             });
         }
@@ -203,11 +200,11 @@ impl Api {
             ))?)
         };
         read.await.map_err(|error| {
-            Failure::Other(error.context(format!("`{url}` gave an answer that cannot be read")))
+            Failure::Other(error.context(format!("invalid response from `{url}`")))
         })
     }
 
-    /// Opens a live feed that continues after the event `last`.
+    /// Opens a live feed, resuming after the event `last`.
     pub(crate) async fn open_feed(
         &self,
         path: &str,
@@ -230,31 +227,31 @@ impl Api {
     }
 }
 
-/// A client for a control plane on this machine. Connections there are not encrypted, and no
-/// certificates are loaded: a machine may have none.
+/// Returns a client for a local control plane. Local connections are unencrypted, so it loads no certificates: the
+/// host may not have any.
 pub fn client() -> Result<reqwest::Client, Failure> {
     client_at("http://localhost", Tls::default())
 }
 
-/// The addresses of commands and of queries.
+/// Returns the base URLs for commands and for queries.
 fn addresses(context: &Context) -> (String, String) {
     let queries = context.queries_url.as_ref().unwrap_or(&context.url);
     let [commands, queries] = [&context.url, queries].map(|url| url.trim_end_matches('/'));
     (commands.to_owned(), queries.to_owned())
 }
 
-/// A client for the control plane of a context.
+/// Returns a client for the context's control plane.
 pub fn client_for(context: &Context) -> Result<reqwest::Client, Failure> {
     let mut urls = [&context.url].into_iter().chain(&context.queries_url);
     let encrypted = urls.find(|url| url.starts_with("https:"));
     client_at(encrypted.unwrap_or(&context.url), context.tls())
 }
 
-/// A client for the control plane at `url`. The certificates apply only to `https:`.
+/// Returns a client for the control plane at `url`. `tls` applies only to `https:` URLs.
 pub fn client_at(url: &str, tls: Tls) -> Result<reqwest::Client, Failure> {
     let parsed = Url::parse(url).map_err(|error| {
         Failure::Usage(format!(
-            "invalid URL `{url}` ({error}): use one such as `https://control-plane.example.com`"
+            "invalid URL `{url}` ({error}): expected a URL such as `https://control-plane.example.com`"
         ))
     })?;
     let tls = if parsed.scheme() == "https" {
@@ -285,9 +282,11 @@ async fn accepted(response: Response) -> Result<Response, Failure> {
 
 fn refusal(status: u16, url: &str, body: &[u8]) -> Refusal {
     serde_json::from_slice(body).unwrap_or_else(|_| Refusal {
-        title: format!("`{url}` answered {status}"),
+        title: format!("`{url}` returned status {status}"),
         status,
-        detail: "the answer does not say why: is it a control plane that listens there?".to_owned(),
+        detail:
+            "the response has no error details: check that this is the address of a control plane"
+                .to_owned(),
         code: "UNKNOWN".to_owned(),
         trace_id: None,
         findings: Vec::new(),
@@ -299,7 +298,7 @@ fn unreachable_at(url: &str, error: reqwest::Error) -> Failure {
     let error = error.without_url();
     if error.is_builder() {
         return Failure::Usage(format!(
-            "the context does not say how to ask `{url}`: {}",
+            "cannot build a request to `{url}` from the context: {}",
             outbound::cause(&error)
         ));
     }
@@ -307,22 +306,26 @@ fn unreachable_at(url: &str, error: reqwest::Error) -> Failure {
     if error.is_connect() && url.starts_with("https:") {
         return Failure::unreachable(
             format!("cannot reach `{url}`"),
-            format!("{cause}\ncheck that it is running, and that the context's `caFile` is its CA"),
+            format!(
+                "{cause}\ncheck that the server is running and that the context's `caFile` contains its CA certificate"
+            ),
         );
     }
     if error.is_connect() {
         return Failure::unreachable(
             format!("cannot reach `{url}`"),
-            format!("{cause}\nis `controlplane up` running, and is this its context?"),
+            format!(
+                "{cause}\ncheck that `controlplane up` is running and that you are using its context"
+            ),
         );
     }
     let what = if error.is_timeout() {
         format!(
-            "`{url}` gave no answer within {} s",
+            "`{url}` did not respond within {} s",
             ANSWER_WITHIN.as_secs()
         )
     } else {
-        format!("the connection to `{url}` broke off")
+        format!("the connection to `{url}` was interrupted")
     };
     Failure::unreachable(what, cause)
 }

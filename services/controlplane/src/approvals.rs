@@ -1,4 +1,4 @@
-//! `approvals`: the steps that wait for votes, with everything a voter weighs.
+//! `approvals`: lists pending approvals with the details that an approver needs to decide.
 
 use contracts::{
     ids::ExecutionId,
@@ -21,13 +21,13 @@ pub const PAGE: u32 = 500;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Only those of this execution
+    /// List only the approvals of this execution
     #[arg(long, value_name = "EXECUTION")]
     execution: Option<ExecutionId>,
-    /// Also what waits for the votes of others
+    /// Include approvals that are waiting for other approvers
     #[arg(long)]
     all: bool,
-    /// Show nothing older than this position, as an earlier answer names it
+    /// Return data at least as recent as this log position, taken from an earlier response
     #[arg(long, value_name = "POSITION")]
     at_least: Option<Positions>,
 }
@@ -57,7 +57,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
 fn told(session: &Session, output: &ListOutput) -> String {
     let screen = session.screen;
     if output.items.is_empty() {
-        return screen.faint("nothing waits for a vote");
+        return screen.faint("no pending approvals");
     }
     let now = System.now();
     let items = output.items.iter().map(|item| shown(screen, item, now));
@@ -66,27 +66,27 @@ fn told(session: &Session, output: &ListOutput) -> String {
     all.join("\n\n")
 }
 
-/// A waiting step, with everything a voter weighs.
+/// Formats a pending approval with all of its details.
 fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
     let id = screen.bold(&item.execution_id.to_string());
     let mut lines = vec![format!("{id} {}", plain(item.step_id.as_str()))];
     let mut say = |topic: &str, text: String| lines.push(screen.told(topic, &text));
     if let Some(text) = &item.text {
-        say("asked", text.clone());
+        say("request", text.clone());
     }
     if let Some(actor) = &item.actor_id {
-        say("by", actor.to_string());
+        say("requester", actor.to_string());
     }
     if let (Some(uses), Some(action)) = (&item.uses, &item.action) {
         let risk = item.risk_tier.as_str();
         say(
-            "does",
+            "action",
             format!("{}@{}/{action}, risk {risk}", uses.key, uses.version),
         );
     }
     if let Some(inputs) = &item.inputs {
         let cut = if item.inputs_are_cut == Some(true) {
-            " (cut short: `execution approve` shows all)"
+            " (truncated: `execution approve` shows the full inputs)"
         } else {
             ""
         };
@@ -97,20 +97,21 @@ fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
     let whose = if item.may_vote {
         ""
     } else {
-        ", and you cannot approve"
+        " (you cannot approve)"
     };
     let until = item.approval.expires_at;
     say(
         "votes",
-        format!("{votes} of {quorum}{whose}, until {until}"),
+        format!("{votes} of {quorum}{whose}, expires at {until}"),
     );
     lines.extend(weighed(screen, item, now));
     lines.join("\n")
 }
 
-/// The amount, who changed the inputs, earlier effects, comments, a disconnected caller, and similar requests.
+/// Formats the context of an approval: the amount, input changes, earlier effects, comments, whether the caller has
+/// disconnected, and possible duplicates.
 pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<String> {
-    // An older server sends no text.
+    // Older servers do not send `amount_text`.
     let amount = item
         .amount_text
         .clone()
@@ -158,7 +159,7 @@ pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<St
     if older > 0 {
         lines.push(screen.told(
             "comments",
-            &format!("{older} earlier: `execution get` lists them"),
+            &format!("{older} older: run `execution get` to list them"),
         ));
     }
     lines.extend(comments.iter().map(|it| {
@@ -175,14 +176,14 @@ pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<St
     let Some(alike) = &item.alike else {
         return lines;
     };
-    lines.push(screen.told("alike", "same action, same inputs:"));
+    lines.push(screen.told("duplicates", "same action, same inputs:"));
     lines.extend(alike.iter().map(|step| {
         let ago = ago(step.since, now);
         let stands = match step.status {
-            AlikeStatus::Waiting => format!("requested {ago} ago, and has not started"),
-            AlikeStatus::Started => format!("began {ago} ago"),
-            AlikeStatus::Completed => format!("done {ago} ago"),
-            AlikeStatus::MayHaveBeenDone => format!("may have been done, {ago} ago"),
+            AlikeStatus::Waiting => format!("requested {ago} ago, not started"),
+            AlikeStatus::Started => format!("started {ago} ago"),
+            AlikeStatus::Completed => format!("completed {ago} ago"),
+            AlikeStatus::MayHaveBeenDone => format!("outcome unknown, {ago} ago"),
         };
         screen.told(
             "",
@@ -192,7 +193,7 @@ pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<St
     lines
 }
 
-/// The time from `since` to `now`, in the largest unit that fits into it.
+/// Formats the time from `since` to `now` in the largest whole unit.
 fn ago(since: Timestamp, now: Timestamp) -> String {
     let seconds = now.since_ms(since) / 1000;
     let units = [("d", 86_400), ("h", 3600), ("min", 60)];

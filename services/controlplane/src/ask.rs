@@ -1,7 +1,7 @@
-//! `ask`: calls any operation by its name, with its input as JSON. Meant for programs, and for
-//! operations without a command of their own.
+//! `ask`: calls any operation by name with JSON input. Intended for scripts and for operations that have no
+//! dedicated command.
 //!
-//! * [`input`]: JSON that people pass to this command and to others
+//! * [`input`]: reads the JSON input of this and other commands
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use contracts::registry::{OperationName, Role, routing};
@@ -12,25 +12,25 @@ use crate::{failure::Failure, session::Global};
 
 pub mod input;
 
-/// The identities in a context that `up` made. The first one that may call the operation is used.
+/// The identities in a context created by `up`. The default is the first one that is allowed to call the operation.
 const PEOPLE: [Role; 3] = [Role::Admin, Role::Submitter, Role::Approver];
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Its name, such as `plan.verify`; `contracts openapi` lists them all
+    /// Operation name, such as `plan.verify`; `contracts openapi` lists all operations
     #[arg(value_parser = operations(), hide_possible_values = true)]
     operation: OperationName,
-    /// Its input: a file, `-` for standard input, or the JSON itself
+    /// Operation input: a file, `-` for standard input, or inline JSON
     #[arg(value_name = "FILE|JSON", default_value = "{}")]
     input: String,
-    /// An idempotency key: the same request under the same key is carried out once
+    /// Idempotency key: a request that is repeated with the same key runs only once
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
 }
 
 pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     let session = global.session(usually(args.operation).as_str())?;
-    let input = InputText::argument(&args.input, "the input")?.object()?;
+    let input = InputText::argument(&args.input, "input")?.object()?;
     let asked = session
         .api
         .ask_once(args.operation, &input, args.key.as_deref());
@@ -44,12 +44,12 @@ fn usually(operation: OperationName) -> Role {
     PEOPLE.into_iter().find(may).unwrap_or(Role::Admin)
 }
 
-/// Parses the name of an operation. All names are listed as possible values, so that shells
-/// complete them and a misspelt name gets a suggestion.
+/// Parses an operation name. All names are declared as possible values, which enables shell completion and
+/// suggestions for typos.
 fn operations() -> impl TypedValueParser<Value = OperationName> {
     let names = OperationName::ALL
         .into_iter()
         .map(|operation| PossibleValue::new(operation.short()).alias(operation.entry().key));
     PossibleValuesParser::new(names)
-        .try_map(|name| routing::operation(&name).ok_or("no operation is called so"))
+        .try_map(|name| routing::operation(&name).ok_or("unknown operation"))
 }

@@ -1,9 +1,8 @@
-//! `backup`: everything that the broker keeps for a control plane, as files, taken while it is in
-//! use. [`restore`] makes a control plane of them.
+//! `backup`: writes all of a control plane's broker data to files while it is running. [`restore`] creates a
+//! control plane from those files.
 //!
-//! A backup has the log, the catalogue of skills and policies, the archive, large payloads, timers,
-//! and intents that wait. It has no password, token or key, no list of principals, and no setting of
-//! a service.
+//! A backup contains the log, the catalog of skills and policies, the archive, large payloads, timers, and queued
+//! intents. It does not contain passwords, tokens, keys, the list of principals, or service settings.
 
 pub mod going_on;
 pub mod restore;
@@ -35,15 +34,15 @@ use crate::{
     screen::count, session::Global,
 };
 
-/// The file that describes the others. It is written last, so a backup without it was cut off.
+/// The file that describes the backup. It is written last, so a backup without it is incomplete.
 const DOCUMENT: &str = "backup.json";
 
-/// The form of a backup. A version that writes what this one would misread raises it.
+/// The backup format version. Increment it for any change that older releases would misread.
 const FORMAT: u32 = 1;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Where the backup goes: a new or an empty directory
+    /// Directory to write the backup to; must be new or empty
     #[arg(value_name = "DIR")]
     directory: PathBuf,
     #[command(flatten)]
@@ -54,19 +53,19 @@ pub struct Args {
 #[serde(rename_all = "camelCase")]
 struct Backup {
     format: u32,
-    /// Everything that was stored before this instant is in the backup.
+    /// The backup contains everything stored before this time.
     taken_at: Timestamp,
-    /// The version of this command.
+    /// The version of the CLI that created the backup.
     version: String,
     broker_version: String,
-    /// The workspace of the context. Absent if the broker was named without one.
+    /// The context's workspace. Absent if the broker was specified without a context.
     workspace: Option<WorkspaceId>,
-    /// The number of streams that executions are spread over.
+    /// The number of streams that executions are partitioned across.
     streams: u8,
     files: Vec<Kept>,
 }
 
-/// A stream in a file of its own.
+/// The snapshot file of one stream.
 #[derive(Debug, Serialize, Deserialize)]
 struct Kept {
     bytes: u64,
@@ -111,8 +110,8 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     });
     screen.answer(&report, || {
         format!(
-            "{} in {} MiB are in {}, with everything that was stored before {taken_at}\n\
-             passwords, tokens, keys and principals are not: keep them elsewhere",
+            "backed up {} ({} MiB) to {}, including everything stored before {taken_at}\npasswords, tokens, \
+             keys and principals are not included: back them up separately",
             count(backup.files.len() as u64, "stream"),
             size.div_ceil(1 << 20),
             directory.display()
@@ -130,14 +129,14 @@ fn prepare(directory: &Path) -> Result<(), Failure> {
     let mut entries = entries.map_err(|error| unwritten(directory, &error))?;
     if entries.next().is_some() {
         return Err(Failure::Usage(format!(
-            "`{}` is not empty: name a new directory for each backup",
+            "`{}` is not empty: specify a new directory for each backup",
             directory.display()
         )));
     }
     Ok(())
 }
 
-/// Removes what was written of a backup that failed, so that its directory can be used again.
+/// Removes the files of a failed backup so that the directory can be reused.
 fn clear(directory: &Path) {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     for entry in entries {
@@ -147,18 +146,18 @@ fn clear(directory: &Path) {
 
 fn unwritten(path: &Path, error: &io::Error) -> Failure {
     Failure::Unsuccessful(format!(
-        "cannot write `{}`: {error}\nname a directory that you may write to, and that has room",
+        "cannot write `{}`: {error}\nspecify a writable directory with enough free space",
         path.display()
     ))
 }
 
-/// Writes all streams out, each into a file. Returns the broker's version too.
+/// Writes each stream to its own file. Also returns the broker version.
 async fn take(keeper: &Keeper, directory: &Path) -> Result<(String, Vec<Kept>), Failure> {
     let version = keeper.version().map_err(unkept)?;
     let names = keeper.streams().await.map_err(unkept)?;
     if names.is_empty() {
         return Err(Failure::Unsuccessful(
-            "the broker has no log: `controlplane install` makes one".to_owned(),
+            "the broker has no event log: run `controlplane install` to create one".to_owned(),
         ));
     }
     let mut consumers = BTreeMap::new();
@@ -176,11 +175,12 @@ async fn take(keeper: &Keeper, directory: &Path) -> Result<(String, Vec<Kept>), 
     for (stage, names) in stages {
         match stage {
             Stage::Log => log_begun = Instant::now(),
-            // Younger events are never archived, so the archive has none that the log lacks.
+            // Events younger than `LIVE_AGE_MIN` are never archived, so within that time the archive cannot gain
+            // events that the log snapshot lacks.
             Stage::Archive if log_begun.elapsed() >= LIVE_AGE_MIN => {
                 return Err(Failure::Unsuccessful(format!(
-                    "it took over {} minutes to write the live log, and what was archived \
-                     meanwhile does not fit to it: write to a faster disk, closer to the broker",
+                    "backing up the live log took over {} minutes, so it may be inconsistent with the \
+                     archive: use a faster disk or one closer to the broker",
                     LIVE_AGE_MIN.as_secs() / 60
                 )));
             }
@@ -233,12 +233,12 @@ fn unkept(error: SnapshotError) -> Failure {
     Failure::Other(anyhow::Error::new(error))
 }
 
-/// The file of a stream.
+/// Returns the path of a stream's snapshot file.
 fn file(directory: &Path, stream: &str) -> PathBuf {
     directory.join(format!("{stream}.snapshot"))
 }
 
-/// The digest and the length of a file.
+/// Returns the digest and size of a file.
 async fn digest(path: &Path) -> Result<(Digest, u64), Failure> {
     let reading = path.to_owned();
     let read = tokio::task::spawn_blocking(move || -> io::Result<(Digest, u64)> {
@@ -268,12 +268,12 @@ impl Backup {
         let path = directory.join(DOCUMENT);
         let bytes = serde_json::to_vec_pretty(self).map_err(anyhow::Error::new)?;
         write_private(&path, &bytes).map_err(|error| unwritten(&path, &error))?;
-        // The names of the files are on the disk only after this.
+        // Sync the directory to make the file names durable.
         let synced = File::open(directory).and_then(|directory| directory.sync_all());
         synced.map_err(|error| unwritten(directory, &error))
     }
 
-    /// Reads the description of a backup, and checks that every file is as it was written.
+    /// Reads the backup description and verifies the size and digest of every file.
     async fn read(directory: &Path) -> Result<Self, Failure> {
         #[derive(Deserialize)]
         struct Made {
@@ -282,20 +282,21 @@ impl Backup {
         let path = directory.join(DOCUMENT);
         let bytes = fs::read(&path).map_err(|error| {
             Failure::Usage(format!(
-                "`{}` cannot be read ({error}): this is no backup, or one that was cut off; use another",
+                "cannot read `{}` ({error}): the directory is not a backup, or the backup is incomplete; \
+                 use another backup",
                 path.display()
             ))
         })?;
         let unfit = |error: serde_json::Error| {
             Failure::Unsuccessful(format!(
-                "`{}` is not as it was written ({error}): use another copy of the backup",
+                "`{}` is corrupt ({error}): use another copy of the backup",
                 path.display()
             ))
         };
         let made: Made = serde_json::from_slice(&bytes).map_err(unfit)?;
         if made.format > FORMAT {
             return Err(Failure::Unsuccessful(
-                "a newer version of this command made the backup: restore it with that version"
+                "the backup was created by a newer version of `controlplane`: restore it with that version"
                     .to_owned(),
             ));
         }
@@ -307,7 +308,7 @@ impl Backup {
                 kept.snapshot.is_ours() && digest(&file).await? == (kept.sha256, kept.bytes);
             if !is_whole {
                 return Err(Failure::Unsuccessful(format!(
-                    "`{}` is not as it was written: use another copy of the backup",
+                    "`{}` is corrupt: use another copy of the backup",
                     file.display()
                 )));
             }

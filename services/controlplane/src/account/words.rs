@@ -1,4 +1,4 @@
-//! An account in words, for people.
+//! Renders an audit report as human-readable text.
 
 use contracts::{facts::Actor, operations::execution::StepSummary};
 use serde_json::Value;
@@ -6,20 +6,26 @@ use serde_json::Value;
 use super::{Account, Activated, Judged, Step, Vote};
 use crate::screen::{Screen, shortened, spaced};
 
-/// The longest value shown to people. Programs get the whole value.
+/// The maximum length of a value in text output. JSON output is not truncated.
 const VALUE_CHARS_MAX: usize = 2000;
 
 impl Account {
-    /// Renders the account as text for people.
+    /// Renders the report as lines of text.
     pub fn lines(&self, screen: Screen) -> Vec<String> {
         let mut lines = Vec::new();
         let mut say = |topic: &str, text: String| lines.push(screen.told(topic, &text));
         if let Some(asked) = &self.asked {
-            say("asked", format!("“{}”", asked.text));
-            say("by", format!("{}, at {}", person(&asked.by), asked.at));
+            say("request", format!("“{}”", asked.text));
+            say(
+                "requester",
+                format!("{}, at {}", person(&asked.by), asked.at),
+            );
         }
         if let Some(plan) = &self.plan {
-            say("plan", format!("{}, made at {}", plan.plan_hash, plan.at));
+            say(
+                "plan",
+                format!("{}, compiled at {}", plan.plan_hash, plan.at),
+            );
         }
         if let Some(judged) = &self.verdict {
             let (verdict, tier) = (judged.verdict.as_str(), judged.risk_tier.as_str());
@@ -27,7 +33,7 @@ impl Account {
                 "verdict",
                 format!("{verdict}, risk {tier}, at {}", judged.at),
             );
-            say("rules", judged.rules());
+            say("policy", judged.rules());
         }
         for step in &self.steps {
             step.say(&mut say);
@@ -36,10 +42,10 @@ impl Account {
             vote.say(&mut say);
         }
         if let Some(status) = self.status {
-            say("end", status.to_owned());
+            say("status", status.to_owned());
         }
         if let Some(failure) = &self.failure {
-            say("why", failure.clone());
+            say("error", failure.clone());
         }
         lines
     }
@@ -48,13 +54,10 @@ impl Account {
 impl Judged {
     fn rules(&self) -> String {
         match (&self.policy_version, &self.policy_activated) {
-            (None, _) => "none were active, which denies".to_owned(),
-            (Some(hash), None) => format!("policy {hash}"),
+            (None, _) => "no active policy (denied by default)".to_owned(),
+            (Some(hash), None) => format!("version {hash}"),
             (Some(hash), Some(Activated { by, at })) => {
-                format!(
-                    "policy {hash}, which {} made the active one at {at}",
-                    person(by)
-                )
+                format!("version {hash}, activated by {} at {at}", person(by))
             }
         }
     }
@@ -83,7 +86,7 @@ impl Step {
             say("  condition", when.clone());
         }
         if let Some(undone) = undoes {
-            say("  undoes", format!("`{undone}`, if the run fails"));
+            say("  reverses", format!("`{undone}`, if the execution fails"));
         }
         if let Some(reason) = skipped_because {
             say("  skipped", reason.clone());
@@ -96,7 +99,7 @@ impl Step {
             };
             let (verdict, tier) = (verdict.as_str(), tier.as_str());
             say(
-                "  rule",
+                "  verdict",
                 format!("{verdict}, risk {tier}: {}{rules}", reasons.join("; ")),
             );
         }
@@ -107,14 +110,14 @@ impl Step {
             say("  output", shown(output));
         }
         if let Some(message) = error_message {
-            say("  why", message.clone());
+            say("  error", message.clone());
         }
         if let Some(said) = resolved {
             let what = said.resolution.told();
             let (by, at, reason) = (&said.by, said.at, &said.reason);
             say(
                 "  resolved",
-                format!("{by} said at {at} that it {what}: “{reason}”"),
+                format!("{by} reported at {at} that the step {what}: “{reason}”"),
             );
         }
     }
@@ -130,26 +133,26 @@ impl Vote {
         let (by, step, at) = (person(&self.by), &self.step_id, self.at);
         say("vote", format!("{by} {did} `{step}` at {at}"));
         if let Some(reason) = &self.reason {
-            say("  asked for", reason.clone());
+            say("  reason", reason.clone());
         }
         match (&self.inputs, self.inputs_digest) {
-            (Some(inputs), _) => say("  on inputs", shown(inputs)),
-            (None, Some(digest)) => say("  on inputs", format!("with the digest {digest}")),
+            (Some(inputs), _) => say("  inputs", shown(inputs)),
+            (None, Some(digest)) => say("  inputs", format!("digest {digest}")),
             (None, None) => {}
         }
         if !self.names_inputs {
-            let what = "the vote does not say which inputs were looked at";
+            let what = "the vote does not specify which inputs were reviewed";
             say("", what.to_owned());
         }
         if let Some(note) = &self.note {
-            say("  said", format!("“{note}”"));
+            say("  note", format!("“{note}”"));
         }
     }
 }
 
 fn person(actor: &Actor) -> String {
     match &actor.via {
-        Some(via) => format!("{} (in truth {via})", actor.id),
+        Some(via) => format!("{} (via {via})", actor.id),
         None => actor.id.to_string(),
     }
 }
@@ -158,7 +161,7 @@ fn shown(value: &Value) -> String {
     let text = spaced(value);
     if text.chars().count() > VALUE_CHARS_MAX {
         format!(
-            "{} (all of it with `--json`)",
+            "{} (use `--json` for the full value)",
             shortened(&text, VALUE_CHARS_MAX)
         )
     } else {

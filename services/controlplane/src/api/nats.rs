@@ -1,4 +1,4 @@
-//! Operations over NATS, as the broker user of one principal.
+//! Calls operations over NATS, authenticated as a principal's broker user.
 
 use std::{fs, path::PathBuf, sync::Arc};
 
@@ -16,7 +16,7 @@ use crate::{
     failure::Failure,
 };
 
-/// A client that connects at its first request.
+/// A client that connects on its first request.
 #[derive(Clone)]
 pub struct Nats {
     url: String,
@@ -31,7 +31,7 @@ impl Nats {
     pub fn new(context: &Context, identity: &Identity) -> Result<Self, Failure> {
         let broker = identity.broker.as_ref().ok_or_else(|| {
             Failure::Usage(format!(
-                "the context has no broker user for `{}`: leave `--over nats` out",
+                "the context has no broker user for `{}`: omit `--over nats`",
                 identity.id
             ))
         })?;
@@ -45,7 +45,7 @@ impl Nats {
         })
     }
 
-    /// Returns the payload of the answer undecoded, or the refusal as an error.
+    /// Calls an operation and returns the raw response payload. A rejection is returned as an error.
     pub async fn ask(
         &self,
         operation: &str,
@@ -97,7 +97,7 @@ impl Nats {
     fn unanswered(&self, error: &RequestError) -> Failure {
         let advice = match error {
             RequestError::NoResponders { .. } => {
-                "\nis `controlplane up` running, and is this its context?"
+                "\ncheck that `controlplane up` is running and that you are using its context"
             }
             RequestError::NotConnected { .. }
             | RequestError::Timeout { .. }
@@ -105,7 +105,7 @@ impl Nats {
             | RequestError::Unavailable(_) => "",
         };
         Failure::unreachable(
-            format!("no answer over `{}`", self.url),
+            format!("no response over `{}`", self.url),
             format!("{}{advice}", journal::chain(error)),
         )
     }

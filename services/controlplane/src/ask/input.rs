@@ -1,5 +1,5 @@
-//! A document that users pass to a command: a JSON or YAML file, standard input, or inline JSON. All its errors
-//! are reported at once.
+//! Reads a document passed to a command as a JSON or YAML file, on standard input, or as inline JSON. All
+//! validation errors are reported together.
 
 use std::{
     fs,
@@ -14,11 +14,11 @@ use serde_json::{Map, Value};
 
 use crate::failure::Failure;
 
-/// A text, and its name in error messages.
+/// Input text and the name that identifies it in error messages.
 pub struct InputText {
     name: String,
     text: String,
-    /// True if `text` was converted from YAML, so that its line numbers are not those of the file.
+    /// True if `text` was converted from YAML, in which case its line numbers do not match the file.
     is_converted: bool,
 }
 
@@ -27,7 +27,7 @@ impl InputText {
         Self::decoded(path.display().to_string(), &read(path)?)
     }
 
-    /// Reads a file, standard input (`-`), or the JSON itself, which error messages call `name`.
+    /// Reads a file, standard input (`-`), or inline JSON. Error messages refer to inline JSON as `name`.
     pub fn argument(given: &str, name: &str) -> Result<Self, Failure> {
         if given.trim_start().starts_with('{') {
             return Ok(Self {
@@ -73,7 +73,8 @@ impl InputText {
 
     /// Parses the text as a document, or reports every violation of its schema.
     pub fn document<T: DeserializeOwned>(&self, schema: &Value) -> Result<T, Failure> {
-        // The files of an import describe all its manifests together. The server enforces the limits of each.
+        // An import file describes all of its manifests at once, so the value count is unlimited here. The server
+        // enforces the limits for each manifest.
         let value = self.read(Reader {
             values_max: usize::MAX,
             ..Reader::DOCUMENT
@@ -85,11 +86,7 @@ impl InputText {
                 format!("{line}`{}`: {}", found.path, found.message)
             });
             let faults: Vec<_> = faults.collect();
-            Failure::Usage(format!(
-                "`{}` is not as it should be\n{}",
-                self.name,
-                faults.join("\n")
-            ))
+            Failure::Usage(format!("`{}` is invalid\n{}", self.name, faults.join("\n")))
         })
     }
 
@@ -100,11 +97,11 @@ impl InputText {
     fn read(&self, reader: Reader) -> Result<Value, Failure> {
         reader
             .value(self.text.as_bytes())
-            .map_err(|error| Failure::Usage(format!("`{}` is not read\n{error}", self.name)))
+            .map_err(|error| Failure::Usage(format!("cannot parse `{}`\n{error}", self.name)))
     }
 }
 
-/// Reads plain text with Unix line endings, so that a bundle is the same wherever it was saved.
+/// Reads a text file and normalizes it to Unix line endings, so that a bundle is identical on every platform.
 pub fn lines(path: &Path) -> Result<String, Failure> {
     match text::decoded(&read(path)?) {
         Ok(text) => Ok(text.replace("\r\n", "\n")),

@@ -1,9 +1,8 @@
-//! Executions that had not ended when a backup was taken: they go on, or are cancelled before any
-//! service sees them.
+//! Resumes the executions that were unfinished at backup time, or cancels them before any service sees them.
 //!
-//! A service that is woken by a message stores what follows, arms the next timer, and then removes
-//! the message. If it does so while the timers are written out, a backup may have neither message
-//! nor timer. So every execution that goes on is woken once, and then arms its timers itself.
+//! A service handles a message by storing the resulting events, arming the next timer, and then removing the
+//! message. If that happens while the timers are being backed up, the backup may contain neither the message nor
+//! the timer. Each resumed execution is therefore woken once, so that it arms its own timers again.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -27,11 +26,10 @@ use replay::report::Unfinished;
 
 use crate::{broker::Known, failure::Failure, log};
 
-/// The number of executions that are looked after at once. Each waits for the broker most of the
-/// time.
+/// The number of executions processed concurrently. Most of the time is spent waiting for the broker.
 const AT_ONCE: usize = 64;
 
-/// Wakes all services that may have something to do for an execution.
+/// Wakes every service that may have pending work for an unfinished execution.
 pub async fn wake(broker: &Known, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let now = System.now();
     for service in [Service::Planner, Service::Verifier, Service::Executor] {
@@ -48,7 +46,7 @@ pub async fn wake(broker: &Known, unfinished: &[Unfinished]) -> Result<(), Failu
     Ok(())
 }
 
-/// Returns true if a service may have to decide on an execution with this status.
+/// Returns true if the service may have work to do for an execution with this status.
 fn concerns(service: Service, status: &str) -> bool {
     let is_one_of = |these: &[Status]| these.iter().any(|it| it.to_string() == status);
     let unplanned = [Status::Received, Status::AwaitingDraft, Status::Drafted];
@@ -85,7 +83,7 @@ fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failu
     Ok((AggregateId::execution(execution.workspace.clone(), id), id))
 }
 
-/// Asks for the end of executions, as intake would for a caller.
+/// Requests cancellation of the executions, as intake does for a caller.
 pub async fn cancel(broker: &Known, unfinished: &[Unfinished]) -> Result<(), Failure> {
     let by = Actor {
         kind: ActorType::Service,
@@ -108,7 +106,7 @@ async fn cancel_one(
     by: &Actor,
     execution: &Unfinished,
 ) -> Result<(), Failure> {
-    const REASON: &str = "restored from a backup: what it did since then is not known";
+    const REASON: &str = "restored from a backup: activity after the backup is unknown";
     let (aggregate, id) = aggregate(execution)?;
     let state = load(journal.as_ref(), &aggregate, execution.version).await;
     let state: Execution = state.map_err(anyhow::Error::new)?;
@@ -116,7 +114,7 @@ async fn cancel_one(
     let decided =
         intake::existing(&state, id).and_then(|known| intake::cancel(known, by, Some(REASON), now));
     let decided = match decided {
-        // It is stopping already, and cannot resume.
+        // The execution is already stopping and cannot resume.
         Err(intake::Rejection::Ended(_)) => Vec::new(),
         decided => decided.map_err(anyhow::Error::new)?,
     };
@@ -125,7 +123,7 @@ async fn cancel_one(
         traceparent: state.traceparent().map(str::to_owned),
         tracestate: state.tracestate().map(str::to_owned),
     };
-    // A cancel is one event, or none if it was asked for before.
+    // Cancellation produces one event, or none if it was already requested.
     for event in decided.into_iter().take(1) {
         let sealed = seal(
             &aggregate,

@@ -1,8 +1,8 @@
-//! `restore`: a control plane from a backup. Its log is read in and decided again from the first event
-//! to the last, before any service sees it.
+//! `restore`: creates a control plane from a backup. The log is loaded and fully replayed before any service sees
+//! it.
 //!
-//! What an execution did after the backup is in no log. So the steps that it has taken since are called
-//! again, under the idempotency keys that they had.
+//! No log records what an execution did after the backup. Steps that ran since then are called again with their
+//! original idempotency keys.
 
 use std::{
     fs,
@@ -36,16 +36,16 @@ use crate::{
     up::{self, Stop, broker, child::Children, directory::Directory, ground::Ground},
 };
 
-/// The directory inside of the new one where everything is until it is verified. `up` refuses a
-/// directory that holds it.
+/// The subdirectory that holds the restored data until it is verified. `up` rejects a data directory that contains
+/// it.
 const UNVERIFIED: &str = "restoring";
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The backup
+    /// Backup directory to restore from
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// Where `up` is to keep the restored control plane: a new or an empty directory
+    /// Data directory to restore into, for use with `up`; must be new or empty
     #[arg(
         long,
         value_name = "DIR",
@@ -54,10 +54,10 @@ pub struct Args {
         hide_env_values = true
     )]
     data: PathBuf,
-    /// The workspace of the identities that `up` makes [default: the one that `backup` was used for]
+    /// Workspace of the identities that `up` creates [default: the workspace used for `backup`]
     #[arg(long, conflicts_with = "nats_url")]
     workspace: Option<WorkspaceId>,
-    /// The nats-server to start, 2.15 or newer; else the one on PATH, or one that is obtained
+    /// Path to nats-server 2.15 or newer; defaults to the one on PATH, or downloads one
     #[arg(
         long,
         value_name = "FILE",
@@ -65,38 +65,38 @@ pub struct Args {
         hide_env_values = true
     )]
     nats_server: Option<PathBuf>,
-    /// Restore into this broker instead, which must have no log yet
+    /// Restore into this broker instead of a data directory; it must not have an event log yet
     #[arg(long, value_name = "URL")]
     nats_url: Option<String>,
-    /// The passwords of that broker's users, one file each, as `broker-config` writes them
+    /// Directory with one password file per broker user, as written by `broker-config`
     #[arg(long, value_name = "DIR", requires = "nats_url")]
     nats_passwords: Option<PathBuf>,
     #[command(flatten)]
     nats_tls: NatsTls,
-    /// Copies of each stream in that broker [default: as many as there were]
+    /// Number of replicas of each stream in that broker [default: same as in the backup]
     #[arg(long, value_name = "NUMBER", requires = "nats_url", value_parser = clap::value_parser!(u8).range(1..=5))]
     replicas: Option<u8>,
-    /// What becomes of executions that had not ended. Choose `cancel` if they went on after the
-    /// backup, and their workers do not recognise repeated calls
+    /// How to handle unfinished executions. Choose `cancel` if they kept running after the backup and their workers
+    /// do not deduplicate calls
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     unfinished: UnderWay,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 enum UnderWay {
-    /// They go on where the backup has them
+    /// Resume them from their state in the backup
     #[default]
     GoOn,
-    /// They are cancelled before any service starts, and intents that waited for intake are left out
+    /// Cancel them before any service starts, and discard intents that were queued for intake
     Cancel,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Restored {
-    /// The number of executions that were cancelled.
+    /// The number of canceled executions.
     cancelled: u64,
-    /// The number of intents that waited for intake and are not restored.
+    /// The number of intents that were queued for intake and were not restored.
     left_out: u64,
     #[serde(flatten)]
     replay: Report,
@@ -105,7 +105,7 @@ struct Restored {
 pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     let screen = global.screen();
     let backup = Backup::read(&args.directory).await?;
-    let text = format!("taken at {}, and every file is whole", backup.taken_at);
+    let text = format!("taken at {}, all files verified", backup.taken_at);
     screen.note("backup", &text);
     let (restored, next) = if let Some(url) = &args.nats_url {
         let broker = Known {
@@ -120,7 +120,9 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     } else {
         let restored = backup.put_in_directory(&args, screen).await?;
         let data = quoted(&args.data.to_string_lossy());
-        let next = format!("`controlplane up --data {data}` starts it, with new tokens");
+        let next = format!(
+            "run `controlplane up --data {data}` to start the control plane with new tokens"
+        );
         (restored, next)
     };
     tell(&restored, &next, screen)
@@ -141,14 +143,14 @@ fn tell(restored: &Restored, next: &str, screen: Screen) -> Result<(), Failure> 
         let executions = count(summary.executions, "execution");
         let events = count(summary.events, "event");
         let under_way = match (summary.unfinished, cancelled) {
-            (0, _) => "none of them was under way".to_owned(),
-            (number, 0) => format!("{number} of them go on"),
-            (_, cancelled) => format!("{cancelled} of them are cancelled"),
+            (0, _) => "none unfinished".to_owned(),
+            (number, 0) => format!("{number} will resume"),
+            (_, cancelled) => format!("{cancelled} canceled"),
         };
         let left_out = match left_out {
             0 => String::new(),
             number => format!(
-                "{} that waited for intake not restored: publish again what is still wanted\n",
+                "skipped {} queued for intake: republish any that are still needed\n",
                 count(*number, "message")
             ),
         };
@@ -159,28 +161,26 @@ fn tell(restored: &Restored, next: &str, screen: Screen) -> Result<(), Failure> 
             ""
         };
         format!(
-            "{executions} restored, {under_way}\n\
-             {events} decided again, without a difference\n{left_out}{repeats}{next}"
+            "{executions} restored, {under_way}\n{events} replayed with no differences\n{left_out}{repeats}{next}"
         )
     });
     if is_clean {
         Ok(())
     } else {
         Err(Failure::Unsuccessful(
-            "the log is restored, and its rules would not have written it like this: look at the \
-             differences before you start it"
+            "the log was restored, but replay found differences: review them before you start the control plane"
                 .to_owned(),
         ))
     }
 }
 
 impl Backup {
-    /// Restores into a directory that `up` can use. If this fails, nothing is left there.
+    /// Restores into a data directory for `up`. Removes the partial data on failure.
     async fn put_in_directory(&self, args: &Args, screen: Screen) -> Result<Restored, Failure> {
         let data = &args.data;
         if fs::read_dir(data).is_ok_and(|mut entries| entries.next().is_some()) {
             return Err(Failure::Usage(format!(
-                "`{}` is not empty: name a new directory with `--data`",
+                "`{}` is not empty: specify a new directory with `--data`",
                 data.display()
             )));
         }
@@ -244,7 +244,7 @@ impl Backup {
         restored
     }
 
-    /// Reads all streams into a broker that has none, and decides everything again.
+    /// Loads all streams into an empty broker and replays the log.
     async fn put(
         &self,
         args: &Args,
@@ -257,7 +257,7 @@ impl Backup {
         keeper.version().map_err(unkept)?;
         if let Some(stream) = keeper.streams().await.map_err(unkept)?.first() {
             return Err(Failure::Unsuccessful(format!(
-                "the broker has the stream `{stream}` already: restore into a new one"
+                "the broker already has the stream `{stream}`: restore into an empty broker"
             )));
         }
         let mut left_out = 0;
@@ -286,7 +286,7 @@ impl Backup {
             keeper.put_consumers(&snapshot).await.map_err(unkept)?;
         }
         keeper.close().await;
-        screen.note("log", "read in; everything is decided again");
+        screen.note("log", "loaded, replaying all events");
         let journal = log::connect(&broker.needed(OPERATOR)?).await?;
         let options = Options {
             unfinished_max: usize::MAX,
@@ -317,8 +317,8 @@ impl Backup {
     }
 }
 
-/// Moves everything from a directory into the one around it. `up` does not use that one before the
-/// inner directory is gone.
+/// Moves the contents of a directory into its parent. `up` does not use the parent until the inner directory is
+/// removed.
 fn move_up(inner: &Path, outer: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(inner)? {
         let entry = entry?;

@@ -1,7 +1,7 @@
-//! The schedules of a restored control plane.
+//! Resumes the schedules of a restored control plane.
 //!
-//! Their timers are part of the backup, but one may be missing whose message was being answered then. So
-//! each schedule is woken once, and arms its timer itself.
+//! Schedule timers are part of the backup, but a timer may be missing if its message was being handled at that
+//! moment. Each schedule is therefore woken once, so that it arms its own timer again.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -27,16 +27,16 @@ use journal::{Journal, timer::Timer};
 
 use crate::{broker::Known, failure::Failure, log};
 
-/// What becomes of the runs since the backup.
+/// How to handle the runs that were due after the backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Since {
-    /// They are made up for, under the ids that they had.
+    /// Catch up on them, using their original ids.
     Again(Timestamp),
-    /// Nobody knows whether they were done, so none of them begins.
+    /// Skip them, because they may already have run.
     Never,
 }
 
-/// Lets all schedules go on that are not disabled.
+/// Resumes all enabled schedules.
 pub async fn go_on(broker: &Known, since: Since) -> Result<(), Failure> {
     let journal = log::connect(&broker.needed(Service::Intake.as_str())?).await?;
     let done = each(&journal, since).await;
@@ -84,14 +84,14 @@ async fn wake(
     Ok(journal.arm(&timer).await.map_err(anyhow::Error::new)?)
 }
 
-/// Disables a schedule and creates it again, so that nothing follows from its timers in the backup.
+/// Disables and recreates a schedule, so that its timers in the backup have no effect.
 async fn begin_anew(
     journal: &Arc<dyn Journal>,
     aggregate: &AggregateId,
     schedule: Schedule,
     active: &Definition,
 ) -> Result<(), Failure> {
-    const REASON: &str = "restored from a backup: its runs since then are not repeated";
+    const REASON: &str = "restored from a backup: runs due after the backup are skipped";
     let by = Actor {
         kind: ActorType::Service,
         id: "restore".parse().map_err(anyhow::Error::new)?,
