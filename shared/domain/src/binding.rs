@@ -1,19 +1,19 @@
-//! Inputs that stand for something else than they say:
+//! Bindings: placeholders in a step's inputs that are replaced with values.
 //!
-//! * `{"$from": "/steps/<id>/output/<pointer>"}`: a part of the output of another step
-//! * `{"$param": "/<pointer>"}`: a parameter of the playbook
-//! * `{"$item": "/<pointer>"}`: the item that a step with `forEach` is for
-//! * `{"$text": "Dear {{/steps/<id>/output/<pointer>}}"}`: a text with values in it, see [`text`]
-//! * `{"$literal": …}`: plain data, whatever its members are called
+//! * `{"$from": "/steps/<id>/output/<pointer>"}`: part of another step's output
+//! * `{"$param": "/<pointer>"}`: a playbook parameter
+//! * `{"$item": "/<pointer>"}`: the current item of a step with `forEach`
+//! * `{"$text": "Dear {{/steps/<id>/output/<pointer>}}"}`: a string template, see [`text`]
+//! * `{"$literal": …}`: plain data, regardless of its field names
 //! * `{"$secret": "<name>"}`: a secret
 //!
-//! `$from`, `$param` and `$item` may have a `default` beside them, for a value that is absent.
+//! `$from`, `$param` and `$item` accept a sibling `default` field, which is used when the value is missing.
 //!
-//! A secret is never resolved here: its name travels to the worker, which holds the value, so
-//! secrets never enter the log.
+//! Secrets are never resolved here. Only the name is sent to the worker, which has the value, so secrets never
+//! enter the log.
 //!
-//! * [`resolving`]: the inputs of a step once the outputs are known
-//! * [`size`]: how much a value takes
+//! * [`resolving`]: resolves a step's inputs once the outputs are known
+//! * [`size`]: estimates the size of a value
 
 use contracts::ids::StepId;
 use serde_json::{Map, Value, json};
@@ -28,36 +28,36 @@ pub use resolving::{Given, Unresolved, resolve};
 pub use size::{size, weight};
 use text::Template;
 
-/// The meaning of an input.
+/// A parsed binding.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Binding {
     Value(Reference),
     Text(Template),
-    /// Plain data as it stands.
+    /// Plain data, used verbatim.
     Literal(Value),
     /// A secret, by name.
     Secret(String),
 }
 
-/// A value from elsewhere.
+/// A reference to a step output, a parameter or a list item.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Reference {
     pub place: Place,
-    /// Stands for a value that is absent.
+    /// The fallback for a missing value.
     pub default: Option<Value>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Place {
-    /// The output of another step, from this JSON pointer on.
+    /// A JSON pointer into another step's output.
     Output { step: StepId, pointer: String },
-    /// The parameters of the playbook, from this JSON pointer on.
+    /// A JSON pointer into the playbook's parameters.
     Param(String),
-    /// The item that the step is for, from this JSON pointer on.
+    /// A JSON pointer into the step's `forEach` item.
     Item(String),
 }
 
-/// A binding found in a value, with its place.
+/// A binding and its location in the enclosing value.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Bound {
     /// JSON pointer to the binding.
@@ -70,8 +70,8 @@ pub struct Bound {
 #[error("{0}")]
 pub struct Malformed(String);
 
-/// The bindings that are understood. Replay keeps the older set, so that a draft that was refused
-/// once is refused again for the same reason.
+/// The supported binding forms. Replay uses the older set for older events, so that a rejected draft is rejected
+/// again for the same reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Forms {
     /// Rules 1: `$from`, `$param` and `$secret`, without defaults.
@@ -84,7 +84,7 @@ pub enum Forms {
 const KNOWN: [&str; 6] = ["$from", "$item", "$literal", "$param", "$secret", "$text"];
 
 impl Binding {
-    /// The values from elsewhere that it takes.
+    /// Returns the references in this binding.
     pub fn references(&self) -> impl Iterator<Item = &Reference> {
         let (value, text) = match self {
             Self::Value(reference) => (Some(reference), None),
@@ -95,7 +95,7 @@ impl Binding {
         value.into_iter().chain(in_text)
     }
 
-    /// Returns whether it stands for the same whatever happens.
+    /// Returns whether the binding is a constant.
     pub fn is_known(&self) -> bool {
         match self {
             Self::Literal(_) => true,
@@ -104,7 +104,7 @@ impl Binding {
         }
     }
 
-    /// The value that it stands for, if that depends on nothing else.
+    /// Returns the binding's value if it is a constant.
     fn known(&self) -> Option<Value> {
         match self {
             Self::Literal(value) => Some(value.clone()),
@@ -114,12 +114,12 @@ impl Binding {
     }
 }
 
-/// Every binding in `value`, in document order.
+/// Returns every binding in `value`, in document order.
 pub fn find(value: &Value) -> Vec<Bound> {
     find_in(Forms::All, value)
 }
 
-/// Finds bindings like [`find`], but understands only those of `forms`.
+/// Like [`find`], but recognizes only the given `forms`.
 pub fn find_in(forms: Forms, value: &Value) -> Vec<Bound> {
     let mut found = Vec::new();
     // Building the pointers is most of the work, and large inputs rarely contain a binding.
@@ -153,7 +153,7 @@ fn collect(forms: Forms, value: &Value, path: &str, found: &mut Vec<Bound>) {
 
 /// Returns `None` if the object is plain data.
 fn parse(forms: Forms, members: &Map<String, Value>) -> Option<Result<Binding, Malformed>> {
-    // The alphabetically first key is used, so the order of members has no effect.
+    // Use the alphabetically first key, so that the result does not depend on field order.
     let key = members.keys().filter(|key| key.starts_with('$')).min()?;
     Some(read(forms, key, members))
 }
@@ -164,13 +164,12 @@ fn read(forms: Forms, key: &str, members: &Map<String, Value>) -> Result<Binding
     let default = members.get("default").filter(|_| may_be_absent);
     if members.len() > 1 + usize::from(default.is_some()) {
         return malformed(format!(
-            "a binding stands alone: `{key}` has other members beside it"
+            "`{key}` cannot be combined with other fields in the same object"
         ));
     }
     if default.is_some_and(holds_reference) {
         return malformed(
-            "a default is plain data: no member in it begins with `$`, so write another one"
-                .to_owned(),
+            "a default must be plain data: its field names cannot start with `$`".to_owned(),
         );
     }
     let reference = |place| {
@@ -181,7 +180,8 @@ fn read(forms: Forms, key: &str, members: &Map<String, Value>) -> Result<Binding
     };
     if forms == Forms::All && !KNOWN.contains(&key) {
         return malformed(format!(
-            "`{key}` is unknown: use `$from`, `$param`, `$item`, `$text` or `$secret`, or put plain data into `$literal`"
+            "unknown binding `{key}`: use `$from`, `$param`, `$item`, `$text` or `$secret`, or wrap plain \
+             data in `$literal`"
         ));
     }
     let value = members.get(key);
@@ -189,13 +189,13 @@ fn read(forms: Forms, key: &str, members: &Map<String, Value>) -> Result<Binding
         return literal(value);
     }
     let Some(Value::String(target)) = value else {
-        return malformed(format!("`{key}` takes a text"));
+        return malformed(format!("`{key}` must be a string"));
     };
     match (key, forms) {
         ("$from", _) => match parse_from(target) {
             Some(place) => reference(place),
             None => malformed(format!(
-                "`{target}` is not `/steps/<id>/output` or a pointer below it"
+                "invalid reference `{target}`: expected `/steps/<id>/output` or `/steps/<id>/output/<pointer>`"
             )),
         },
         ("$param", _) if target.is_empty() || target.starts_with('/') => {
@@ -205,25 +205,25 @@ fn read(forms: Forms, key: &str, members: &Map<String, Value>) -> Result<Binding
             reference(Place::Item(target.clone()))
         }
         ("$param", _) | ("$item", Forms::All) => malformed(format!(
-            "`{target}` is not a JSON pointer such as `/orderId`"
+            "invalid JSON pointer `{target}`: expected a path such as `/orderId`"
         )),
         ("$secret", _) if !target.is_empty() && target.len() <= 128 => {
             Ok(Binding::Secret(target.clone()))
         }
-        ("$secret", _) => malformed("a secret has a name of 1 to 128 bytes".to_owned()),
+        ("$secret", _) => malformed("a secret name must be 1 to 128 bytes long".to_owned()),
         ("$text", Forms::All) => Template::parse(target).map(Binding::Text),
         (other, _) => malformed(format!(
-            "`{other}` is unknown: use `$from`, `$param` or `$secret`"
+            "unknown binding `{other}`: use `$from`, `$param` or `$secret`"
         )),
     }
 }
 
-/// Reads plain data. A worker cannot tell a secret that the plan names from data that look the
-/// same, and policy would not know that the step is given one.
+/// Parses a `$literal`, rejecting any `$secret` field in it. A worker cannot distinguish such data from a real
+/// secret reference, and policy would not know that the step receives a secret.
 fn literal(value: &Value) -> Result<Binding, Malformed> {
     if holds_secret(value) {
         return Err(Malformed(
-            "a member `$secret` cannot be plain data: the worker would put a secret there"
+            "plain data cannot contain a `$secret` field: the worker would replace it with a secret"
                 .to_owned(),
         ));
     }
@@ -240,8 +240,8 @@ fn parse_from(target: &str) -> Option<Place> {
     })
 }
 
-/// Replaces each binding in `value` by the result of `replace`, which gets the binding and the
-/// pointer to it. A binding stays as it is if `replace` returns `None`.
+/// Replaces each binding in `value` with the result of `replace`, which receives the binding and its pointer. The
+/// binding is kept if `replace` returns `None`.
 pub fn substitute(
     forms: Forms,
     value: &Value,
@@ -265,7 +265,8 @@ fn rewrite(
                 Some(Ok(binding)) => {
                     return replace(path, &binding).unwrap_or_else(|| value.clone());
                 }
-                // Its content cannot be told from plain data.
+                // The content of a malformed binding is indistinguishable from plain data, so do not descend into
+                // it.
                 Some(Err(_)) if forms == Forms::All => return value.clone(),
                 Some(Err(_)) | None => {}
             }
@@ -284,21 +285,21 @@ fn rewrite(
     }
 }
 
-/// Returns `value` with everything filled in that depends on nothing else. Plain data that look like
-/// a binding then cannot be told from one, so nobody may look for bindings in the result.
+/// Returns `value` with all constant bindings replaced by their values. Callers must not search the result for
+/// bindings, because unwrapped literals may look like bindings.
 pub fn known_part(forms: Forms, value: &Value) -> Value {
     substitute(forms, value, |_, binding| binding.known())
 }
 
-/// Returns the shortest form of `value` that means the same. Only data that look like a binding
-/// stay in their `$literal`, and only texts that take outputs in their `$text`.
+/// Returns the shortest equivalent form of `value`. `$literal` is kept only around data that looks like a binding,
+/// and `$text` only for templates that reference outputs.
 pub fn settled(forms: Forms, value: &Value) -> Value {
     substitute(forms, value, |_, binding| {
         binding.known().filter(|known| !holds_reference(known))
     })
 }
 
-/// Writes plain data so that no binding is found in them.
+/// Escapes plain data so that no part of it is parsed as a binding.
 pub fn plain(value: &Value) -> Value {
     if holds_reference(value) {
         json!({ "$literal": value })
@@ -307,7 +308,7 @@ pub fn plain(value: &Value) -> Value {
     }
 }
 
-/// Returns whether a member begins with `$`, at any depth.
+/// Returns whether any field name starts with `$`, at any depth.
 fn holds_reference(value: &Value) -> bool {
     any_member(value, &|name| name.starts_with('$'))
 }

@@ -1,8 +1,9 @@
-//! One total of a budget, such as the refunds of one actor on one day, as the fold of its events.
+//! A single budget total, such as one actor's refunds on one day, folded from its events.
 //!
-//! The verifier appends a reservation before the verdict that allows a step to start. The log's concurrency
-//! check on that append orders all verdicts that use the total, so two steps can never both take its last share.
-//! Every event contains the new total, so the state can be restored from the last [`RECENT_MAX`] events.
+//! The verifier appends a reservation before the verdict that allows a step to start. The optimistic concurrency
+//! check on that append serializes all verdicts that use the total, so two steps can never both claim the last of
+//! the budget. Every event contains the new total, so the state can be restored from the last [`RECENT_MAX`]
+//! events.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -18,29 +19,29 @@ use contracts::{
     time::Timestamp,
 };
 
-/// The number of events in which a reservation is looked up. If a verifier dies between a reservation and its
-/// verdict, the next one finds the reservation among them. An older reservation is made again and cannot be
-/// released, so a total is never too low.
+/// The number of recent events that are searched for a reservation. If a verifier crashes between a reservation and
+/// its verdict, the next verifier finds the reservation among them. An older reservation is made again and cannot
+/// be released, so a total is never too low.
 pub const RECENT_MAX: usize = 64;
 
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Budget {
     /// The last stored event.
     pub head: Option<Head>,
-    /// The version of the last event, including those that are decided and not stored yet.
+    /// The version of the last event, including events that are decided but not yet stored.
     version: u64,
-    /// The last events, oldest first.
+    /// The most recent events, oldest first.
     recent: VecDeque<Arc<BudgetUpdated>>,
 }
 
-/// The limit and window that an event names.
+/// The budget name and window recorded in an event.
 #[derive(Debug, Clone, Copy)]
 pub struct Label<'a> {
     pub name: &'a str,
     pub window: &'a str,
 }
 
-/// The total after an event.
+/// Returns the total after an event.
 pub fn total(event: &BudgetUpdated) -> Tally {
     let imported = event.imported.values();
     imported.fold(event.reserved.clone(), |sum, more| sum.plus(more))
@@ -73,7 +74,7 @@ impl Budget {
         self.recent.back().map(|it| total(it)).unwrap_or_default()
     }
 
-    /// The version and the total at which a recent reservation was made, unless it was released since.
+    /// Returns the version and total at which a recent reservation was made, unless it has since been released.
     pub fn find(&self, reservation: &Reservation) -> Option<(u64, Tally)> {
         let versions = (1..=self.version).rev();
         for (version, event) in versions.zip(self.recent.iter().rev()) {
@@ -90,7 +91,7 @@ impl Budget {
         None
     }
 
-    /// Adds a reservation, and returns the event to store. Returns `None` if it was made before.
+    /// Adds a reservation and returns the event to store. Returns `None` if the reservation already exists.
     pub fn reserve(
         &mut self,
         label: Label<'_>,
@@ -105,7 +106,7 @@ impl Budget {
         Some(self.update(label, change, (reserved.plus(&share.share), imported), now))
     }
 
-    /// Subtracts a reservation. Returns `None` if it is not among the recent ones, or was released before.
+    /// Releases a reservation. Returns `None` if it is not among the recent events or was already released.
     pub fn release(
         &mut self,
         label: Label<'_>,
@@ -118,8 +119,8 @@ impl Budget {
         Some(self.update(label, change, (reserved.minus(&share.share), imported), now))
     }
 
-    /// Copies a total of an earlier release. During a rolling upgrade it may still grow, and is then copied
-    /// again. Returns `None` if the log has it already.
+    /// Imports a total kept by an earlier release. The total may still grow during a rolling upgrade, and is then
+    /// imported again. Returns `None` if the log already contains it.
     pub fn import(
         &mut self,
         label: Label<'_>,
@@ -134,7 +135,7 @@ impl Budget {
         Some(self.update(label, BudgetChange::Imported(id), (reserved, imported), now))
     }
 
-    /// Derives a recorded event again, for replay. Returns `None` if the change is not possible in this state.
+    /// Re-derives a recorded event for replay. Returns `None` if the change is not possible in this state.
     pub fn derive(&self, recorded: &BudgetUpdated) -> Option<Event> {
         let (mut budget, now) = (self.clone(), recorded.updated_at);
         let label = Label {

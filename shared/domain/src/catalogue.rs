@@ -1,8 +1,7 @@
-//! The fold of the catalogue stream: installed skills, active policies, holds and notices, per
-//! workspace.
+//! The fold of the catalog stream: installed skills, active policies, holds and notification rules, per workspace.
 //!
-//! The planner, verifier and executor base their decisions on the catalogue. Each event records the
-//! sequence that its decision used, and replay folds up to the same sequence.
+//! The planner, verifier and executor base their decisions on the catalog. Each event records the sequence that its
+//! decision used, and replay folds up to the same sequence.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -40,11 +39,11 @@ pub struct Catalogue {
     skills: BTreeMap<WorkspaceId, BTreeMap<SkillKey, Versions>>,
     builtins: BTreeMap<SkillKey, Arc<InstalledSkill>>,
     policies: BTreeMap<WorkspaceId, Policies>,
-    /// Requests that wait for the verifier's answer.
+    /// Installation requests awaiting the verifier's decision.
     requested: BTreeMap<(WorkspaceId, InstallationId), Requested>,
     holds: BTreeMap<WorkspaceId, Placed>,
     notices: BTreeMap<WorkspaceId, Notices>,
-    /// The schedules that are not disabled. What they submit is no business of those who decide.
+    /// The IDs of enabled schedules. Deciders do not need to know what a schedule submits.
     schedules: BTreeMap<WorkspaceId, BTreeSet<ScheduleId>>,
 }
 
@@ -53,7 +52,7 @@ type Versions = BTreeMap<Version, Arc<InstalledSkill>>;
 #[derive(Debug, Clone)]
 struct Requested {
     manifest: Arc<SkillManifest>,
-    /// Set if the skill was disabled while the request waited. The later instruction wins.
+    /// Whether the skill was disabled while the request was pending. The later command wins.
     disabled: bool,
 }
 
@@ -78,11 +77,11 @@ pub struct InstalledSkill {
     pub metadata: SkillMetadata,
     pub enabled: bool,
     pub installed_at: Option<Timestamp>,
-    /// The sequence of the catalogue event that installed it, or 0 for a built-in skill.
+    /// The sequence of the catalog event that installed the skill, or 0 for a built-in skill.
     pub sequence: u64,
 }
 
-/// The way to run a skill.
+/// How a skill is invoked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EntryPoint {
     /// A NATS request under `cp.skill.<workspace>.`, with this relative name.
@@ -93,23 +92,23 @@ pub enum EntryPoint {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Builtin {
-    /// Answers with its input.
+    /// Returns its input.
     Echo,
-    /// Completes after a time.
+    /// Completes after a delay.
     Wait,
-    /// Completes with a message from outside.
+    /// Completes when an external signal arrives.
     Signal,
 }
 
 impl EntryPoint {
-    /// Returns whether a step of this skill ends without anybody's work, so that no process owns it.
+    /// Returns whether a step of this skill only waits, in which case no process owns it.
     pub fn ends_by_itself(&self) -> bool {
         matches!(self, Self::Builtin(Builtin::Wait | Builtin::Signal))
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not an entry point that can be run: use `nats:<name>`")]
+#[error("invalid entry point `{0}`: use `nats:<name>`")]
 pub struct InvalidEntryPoint(String);
 
 impl FromStr for EntryPoint {
@@ -154,7 +153,7 @@ impl Default for Catalogue {
 }
 
 impl Catalogue {
-    /// Returns the catalogue before its first event: only the built-in skills, and no policy.
+    /// Returns the catalog before its first event: only the built-in skills, and no policy.
     pub fn empty() -> Self {
         Self {
             sequence: 0,
@@ -168,7 +167,7 @@ impl Catalogue {
         }
     }
 
-    /// The sequence of the last event in this catalogue.
+    /// Returns the sequence of the last applied event.
     pub fn sequence(&self) -> u64 {
         self.sequence
     }
@@ -178,7 +177,7 @@ impl Catalogue {
         self.sequence = self.sequence.max(sequence);
     }
 
-    /// Applies the event at `sequence` of the catalogue stream.
+    /// Applies the event at `sequence` of the catalog stream.
     #[expect(clippy::too_many_lines, reason = "one arm for each kind of event")]
     pub fn apply(&mut self, sequence: u64, recorded: &Recorded) {
         self.pass(sequence);
@@ -308,8 +307,7 @@ impl Catalogue {
         at: Timestamp,
     ) {
         let Some((version, mut skill)) = installed(&requested.manifest, digest, at) else {
-            // The verifier installs only manifests that can be read back, so there is nothing to
-            // add.
+            // Unreachable in practice: the verifier installs only manifests that parse.
             return;
         };
         skill.enabled = !requested.disabled;
@@ -334,7 +332,7 @@ impl Catalogue {
         }
     }
 
-    /// The holds that apply in a workspace, the widest first.
+    /// Returns the holds that apply in a workspace, broadest first.
     pub fn holds(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &Arc<Hold>> {
         self.placed(workspace).flat_map(Placed::iter)
     }
@@ -344,13 +342,14 @@ impl Catalogue {
         self.holds.get(WorkspaceId::GLOBAL).into_iter().chain(own)
     }
 
-    /// The workspaces that a hold covers if it is placed in this one. Nothing runs in a workspace without a policy.
+    /// Returns the workspaces covered by a hold placed in `workspace`. A global hold covers only workspaces with a
+    /// policy, because nothing runs in the others.
     pub fn held_from<'a>(&'a self, workspace: &'a WorkspaceId) -> BTreeSet<&'a WorkspaceId> {
         let all = workspace.is_global().then(|| self.policies.keys());
         all.into_iter().flatten().chain([workspace]).collect()
     }
 
-    /// The first hold that covers a step with this skill, in an execution that `asker` asked for.
+    /// Returns the first hold that covers a step using this skill, in an execution requested by `asker`.
     pub fn hold_on(&self, workspace: &WorkspaceId, asker: &Actor, pin: &Pin) -> Option<&Arc<Hold>> {
         self.placed(workspace).find_map(|placed| {
             let skill = self.skill(workspace, pin);
@@ -359,31 +358,31 @@ impl Catalogue {
         })
     }
 
-    /// The notices of a workspace. Absent if it never had any rule.
+    /// Returns a workspace's notification state, or `None` if it has never had a rule.
     pub fn notices(&self, workspace: &WorkspaceId) -> Option<&Notices> {
         self.notices.get(workspace)
     }
 
-    /// The schedules of a workspace that are not disabled.
+    /// Returns the enabled schedules of a workspace.
     pub fn schedules(&self, workspace: &WorkspaceId) -> impl Iterator<Item = &ScheduleId> {
         self.schedules.get(workspace).into_iter().flatten()
     }
 
-    /// Every workspace's schedules that are not disabled.
+    /// Returns the enabled schedules of all workspaces.
     pub fn all_schedules(&self) -> impl Iterator<Item = (&WorkspaceId, &ScheduleId)> {
         let all = self.schedules.iter();
         all.flat_map(|(workspace, ids)| ids.iter().map(move |id| (workspace, id)))
     }
 
-    /// Finds the skill with exactly this content, enabled or not. It may belong to the workspace,
-    /// be shared or be built in.
+    /// Finds the skill that exactly matches `pin`, whether or not it is enabled. Searches the workspace's own,
+    /// shared and built-in skills.
     pub fn skill(&self, workspace: &WorkspaceId, pin: &Pin) -> Option<&InstalledSkill> {
         self.versions(workspace, &pin.key)
             .find(|skill| skill.pin == *pin)
     }
 
-    /// Finds the requested version, or the newest enabled one if no version is given. The
-    /// workspace's own skills come before shared ones.
+    /// Finds the requested version, or the newest enabled one if no version is given. The workspace's own skills
+    /// take precedence over shared ones.
     pub fn resolve(
         &self,
         workspace: &WorkspaceId,
@@ -396,7 +395,7 @@ impl Catalogue {
         })
     }
 
-    /// Every known version of a skill, newest first, the workspace's own before shared ones.
+    /// Returns every known version of a skill, newest first, with the workspace's own versions before shared ones.
     pub fn versions<'a>(
         &'a self,
         workspace: &WorkspaceId,
@@ -412,8 +411,8 @@ impl Catalogue {
             .map(Arc::as_ref)
     }
 
-    /// The skills that a workspace has installed itself, by key and then newest version first,
-    /// followed by the built-in ones.
+    /// Returns the skills installed in the workspace itself, ordered by key and then newest version first, followed
+    /// by the built-in skills.
     pub fn skills<'a>(
         &'a self,
         workspace: &'a WorkspaceId,
@@ -422,7 +421,7 @@ impl Catalogue {
             .chain(self.builtins.values().map(Arc::as_ref))
     }
 
-    /// The skills that a workspace may use: its own, then shared ones, then the built-in ones.
+    /// Returns the skills available to a workspace: its own, then shared, then built-in skills.
     pub fn usable<'a>(
         &'a self,
         workspace: &'a WorkspaceId,
@@ -453,8 +452,8 @@ impl Catalogue {
         self.newer(workspace, pin)?.metadata.actions.get(action)
     }
 
-    /// The sequence at which the [successor](Self::successor) of an action was installed, if policy sees other
-    /// facts in it than in the pinned action.
+    /// Returns the sequence at which an action's [successor](Self::successor) was installed, if its policy facts
+    /// differ from those of the pinned action.
     pub fn reclassified_at(
         &self,
         workspace: &WorkspaceId,
@@ -478,7 +477,7 @@ impl Catalogue {
             .find(|skill| skill.enabled)
     }
 
-    /// Finds an action of the skill with exactly this content.
+    /// Finds an action of the skill that exactly matches `pin`.
     pub fn action(
         &self,
         workspace: &WorkspaceId,
@@ -493,7 +492,7 @@ impl Catalogue {
         self.policies.get(workspace)?.active.as_deref()
     }
 
-    /// The hash of the active policy: the `policyVersion` of verdicts.
+    /// Returns the hash of the active policy, which verdicts record as `policyVersion`.
     pub fn policy_version(&self, workspace: &WorkspaceId) -> Option<Digest> {
         self.active_policy(workspace).map(|policy| policy.hash)
     }

@@ -1,14 +1,14 @@
-//! The plan compiler: intent, draft and catalogue in, a plan or all its faults out.
+//! The plan compiler. It takes an intent, a draft and the catalog, and returns either a plan or all findings.
 //!
-//! * [`playbook`]: finds the playbook that an intent means, and expands it into a draft
-//! * [`lists`]: makes a step for each item of a list
-//! * [`inputs`]: checks the inputs of a step against its action
-//! * [`references`]: checks what they take from other steps
-//! * [`conditions`]: checks the conditions of steps, and records them
-//! * [`undoing`]: checks the steps that undo others
+//! * [`playbook`]: finds the playbook that matches an intent and expands it into a draft
+//! * [`lists`]: expands `forEach` into one step per item
+//! * [`inputs`]: validates a step's inputs against its action
+//! * [`references`]: validates references to the outputs of other steps
+//! * [`conditions`]: validates and records step conditions
+//! * [`undoing`]: validates compensation steps
 //!
-//! Deterministic: the same inputs give the same bytes, whatever the order of keys in a draft or
-//! of installations in the catalogue.
+//! Compilation is deterministic: the same inputs produce the same bytes, regardless of the order of keys in the
+//! draft or of installations in the catalog.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,20 +45,20 @@ use lists::ByItem;
 pub use playbook::playbook_of;
 use playbook::{Expanded, Params};
 
-/// The compiler version of this build. It is raised when the same inputs compile to different
-/// bytes. [`Rules`] holds the differences between versions.
+/// The compiler version of this build. It is incremented whenever the same inputs compile to different bytes.
+/// [`Rules`] defines the differences between versions.
 pub const COMPILER_VERSION: u32 = Rules::NEWEST.compiler();
 
-/// Time limit of an attempt if neither the draft nor the action sets one: half a minute. Longer
-/// work should be accepted first and completed later.
+/// The attempt timeout if neither the draft nor the action sets one: 30 seconds. For longer work, a worker should
+/// accept the step and complete it asynchronously.
 const TIMEOUT_MS_DEFAULT: u64 = 30_000;
-/// Time that a `core.wait` or a `core.signal` may take beyond its own duration.
+/// Grace period added to the duration of a `core.wait` or `core.signal` step to form its timeout.
 const WAIT_GRACE_MS: u64 = 60_000;
 
 /// The source of a plan's steps.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Source<'a> {
-    /// A draft, with the origin that is recorded for it.
+    /// A draft, and the origin to record for it.
     Draft {
         draft: &'a Value,
         origin: PlanSource,
@@ -72,7 +72,7 @@ pub enum Source<'a> {
     },
 }
 
-/// A plan with everything that is recorded about it.
+/// A compiled plan and the metadata recorded with it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Compiled {
     pub plan: Plan,
@@ -83,21 +83,20 @@ pub struct Compiled {
     pub facts_digest: Digest,
 }
 
-/// A draft that does not compile.
+/// The result of a failed compilation.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Refused {
     pub findings: Vec<Finding>,
     pub facts_digest: Digest,
 }
 
-/// The part of the catalogue that the compiler read: each skill that the draft names, as it was
-/// then.
+/// The part of the catalog that the compiler read: the state of each skill that the draft references.
 #[derive(Debug, Default, Serialize)]
 struct Read {
     skills: BTreeMap<String, Option<(Pin, bool)>>,
 }
 
-/// Compiles `source` on `catalogue`.
+/// Compiles `source` against `catalogue`.
 pub fn compile(
     source: Source<'_>,
     workspace: &WorkspaceId,
@@ -106,7 +105,7 @@ pub fn compile(
     compile_by(Rules::NEWEST, source, workspace, catalogue)
 }
 
-/// Compiles like [`compile`], but by the compiler version of `rules`.
+/// Like [`compile`], but uses the compiler version of `rules`.
 pub fn compile_by(
     rules: Rules,
     source: Source<'_>,
@@ -136,7 +135,7 @@ pub fn compile_by(
     let mut read = Read::default();
     let steps = draft::read_by(rules, &draft, &mut findings);
     let steps = lists::expand(rules.forms(), steps, &mut reported, &mut findings);
-    // A fault of every item of a list is told for the first one.
+    // An error shared by all items of a list is reported only for the first item.
     let mut told_before = Findings::default();
     let resolved: Vec<Resolved<'_>> = steps
         .iter()
@@ -200,17 +199,17 @@ pub fn compile_by(
     }
 }
 
-/// A step, with what is known of it before it runs.
+/// A draft step and everything known about it at compile time.
 struct Resolved<'a> {
     step: &'a DraftStep,
-    /// The action it uses, if that exists.
+    /// The step's action, if it exists.
     action: Option<(&'a InstalledSkill, &'a ActionDefinition)>,
     /// The bindings in its inputs.
     bound: Vec<Bound>,
     condition: Option<Rc<Parsed>>,
 }
 
-/// Finds a step whose output others can read. What undoes a step may never run.
+/// Finds a step whose output other steps can read. Compensation steps are excluded because they may never run.
 fn find<'a, 'b>(steps: &'a [Resolved<'b>], id: &StepId) -> Option<&'a Resolved<'b>> {
     let mut steps = steps.iter().filter(|it| it.step.undoes.is_none());
     steps.find(|it| it.step.id == *id)
@@ -251,13 +250,17 @@ fn action<'a>(
             findings.add(
                 path,
                 "UNKNOWN_SKILL",
-                format!("`{asked}` is not installed: install it, or correct the name"),
+                format!("skill `{asked}` is not installed: install it or correct the name"),
             );
         }
         return None;
     };
     if !skill.enabled {
-        findings.add(&path, "SKILL_DISABLED", format!("`{asked}` is disabled"));
+        findings.add(
+            &path,
+            "SKILL_DISABLED",
+            format!("skill `{asked}` is disabled"),
+        );
     }
     let definition = skill.metadata.actions.get(action);
     if definition.is_none() {
@@ -271,7 +274,7 @@ fn action<'a>(
             path,
             "UNKNOWN_ACTION",
             format!(
-                "`{key}` has no action `{action}`: it has {}",
+                "skill `{key}` has no action `{action}`; available actions: {}",
                 known.join(", ")
             ),
         );
@@ -279,11 +282,11 @@ fn action<'a>(
     definition.map(|definition| (skill, definition))
 }
 
-/// The steps that come before another one.
+/// The dependencies of a step.
 struct Before {
-    /// Those that must be completed: named as such, or read without a default.
+    /// Steps that must complete: those listed in `needs` or referenced without a default.
     needs: BTreeSet<StepId>,
-    /// The others. They must be over, completed or skipped.
+    /// The remaining dependencies, which must either complete or be skipped.
     after: BTreeSet<StepId>,
 }
 
@@ -308,7 +311,7 @@ fn before(resolved: &Resolved<'_>) -> Before {
         needs.extend(condition.steps.iter().cloned());
     }
     if let Some(undone) = &step.undoes {
-        // By then, every other step is as over as it will be.
+        // By the time a compensation step starts, no other step can make progress, so it needs no ordering.
         needs.insert(undone.clone());
         after.clear();
     }
@@ -317,30 +320,33 @@ fn before(resolved: &Resolved<'_>) -> Before {
 }
 
 fn check_needs(steps: &[DraftStep], findings: &mut Findings) {
-    // Nobody can wait for a step that undoes another one: it may never run.
+    // A compensation step cannot be a dependency, because it may never run.
     let known = steps.iter().filter(|step| step.undoes.is_none());
     let known: BTreeSet<&StepId> = known.map(|step| &step.id).collect();
     for step in steps.iter().filter(|step| step.is_first()) {
         for (path, id) in &step.needs {
             if *id == step.id {
-                findings.add(path, "SELF_DEPENDENCY", format!("step `{id}` needs itself"));
+                findings.add(
+                    path,
+                    "SELF_DEPENDENCY",
+                    format!("step `{id}` depends on itself"),
+                );
             } else if !known.contains(id) {
-                findings.add(path, "UNKNOWN_STEP", format!("there is no step `{id}`"));
+                findings.add(path, "UNKNOWN_STEP", format!("unknown step `{id}`"));
             }
         }
         for (path, id) in &step.after {
             if *id == step.id {
-                let message = format!("step `{id}` comes after itself");
+                let message = format!("step `{id}` cannot run after itself");
                 findings.add(path, "SELF_DEPENDENCY", message);
             } else if !known.contains(id) {
-                findings.add(path, "UNKNOWN_STEP", format!("there is no step `{id}`"));
+                findings.add(path, "UNKNOWN_STEP", format!("unknown step `{id}`"));
             }
         }
     }
 }
 
-/// Adds one finding for each cycle of steps that need each other. A step that is part of a reported
-/// cycle gets no finding of its own.
+/// Adds one finding per dependency cycle. A step in an already reported cycle gets no separate finding.
 fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
     let steps = steps.iter().filter(|it| it.step.undoes.is_none());
     let known: BTreeSet<&StepId> = steps.clone().map(|resolved| &resolved.step.id).collect();
@@ -354,7 +360,8 @@ fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
             (id, before.collect())
         })
         .collect();
-    // A step is in no cycle if nothing before it is. That settles all steps of a draft that is written in order.
+    // A step cannot be in a cycle if none of its dependencies is. This eliminates every step of a draft written in
+    // dependency order.
     for Resolved { step, .. } in steps.clone() {
         if !edges
             .get(&step.id)
@@ -377,17 +384,13 @@ fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
         findings.add(
             format!("{}/needs", step.path),
             "CYCLE",
-            format!(
-                "steps need each other: {} → `{}`",
-                path.join(" → "),
-                step.id
-            ),
+            format!("dependency cycle: {} → `{}`", path.join(" → "), step.id),
         );
         reported.extend(cycle);
     }
 }
 
-/// Finds a shortest cycle of needed steps that leads from `start` back to itself.
+/// Finds a shortest dependency cycle through `start`.
 fn cycle_through(
     start: &StepId,
     edges: &BTreeMap<&StepId, BTreeSet<StepId>>,
@@ -447,8 +450,7 @@ fn plan_step(
     })
 }
 
-/// Limits retries to those that a draft may ask for. A manifest installed by an earlier release may
-/// ask for more.
+/// Caps a retry policy at the limits for drafts. A manifest installed by an earlier release may exceed them.
 fn bounded(retry: RetryPolicy, rules: Rules) -> RetryPolicy {
     if !rules.bound_installed_retries() {
         return retry;
@@ -460,8 +462,8 @@ fn bounded(retry: RetryPolicy, rules: Rules) -> RetryPolicy {
     }
 }
 
-/// The retry policy if neither manifest nor draft sets `retry`. Effects that reach outside, move
-/// money or cannot be undone get a single attempt.
+/// Returns the default retry policy, used if neither the manifest nor the draft sets `retry`. Actions with an
+/// external, money or irreversible effect get a single attempt.
 fn unasked_retry(action: &ActionDefinition, rules: Rules) -> RetryPolicy {
     if rules.ask_before_repeat() && is_final(action.effect) {
         RetryPolicy::once()
@@ -477,13 +479,11 @@ fn is_final(effect: Effect) -> bool {
     }
 }
 
-/// Returns whether another attempt may follow, without asking a person, after an attempt whose
-/// effect may have happened.
+/// Returns whether an attempt with an unknown outcome may be retried without operator confirmation.
 ///
-/// Publishers know their workers, so only the manifest decides this and never the draft. Before
-/// `remembersKeys` existed, a publisher who set `retry` to more than one attempt asked for attempts
-/// after time-outs, each under the same key. That still holds. A `write` can be undone, and its
-/// workers have always been called again under the same key.
+/// Only the manifest decides this, never the draft, because the publisher knows how its workers behave. In
+/// manifests without `remembersKeys`, a `retry` of more than one attempt opts in to retries after timeouts, each
+/// with the same idempotency key. A `write` is reversible, so by default it is retried with the same key.
 fn may_repeat(action: &ActionDefinition) -> bool {
     let asked_for = || {
         let retry = action.retry.as_ref();
@@ -498,7 +498,7 @@ fn timeout_ms(
     skill: &InstalledSkill,
     action: &ActionDefinition,
 ) -> u64 {
-    // The input sets the duration. A bound input is not known yet, but the schema limits it.
+    // The duration is an input. If it is a binding, its value is not known yet, but the schema limits it.
     let own = match skill.entry_point {
         EntryPoint::Builtin(Builtin::Wait) => Some(wait_ms(with).unwrap_or(WAIT_MS_MAX)),
         EntryPoint::Builtin(Builtin::Signal) => Some(signal_ms(with)),

@@ -1,4 +1,4 @@
-//! The inputs of a step, once the steps are over that they come from.
+//! Resolves a step's inputs after the steps that they reference have finished.
 
 use contracts::ids::StepId;
 use serde_json::Value;
@@ -11,29 +11,30 @@ use super::{
 };
 use crate::execution::rules::Rules;
 
-/// Maximum nesting depth of inputs. Together with the envelope of a call, this is as deep as common
-/// JSON parsers go.
+/// Maximum nesting depth of inputs. With the call envelope added, this reaches the depth limit of common JSON
+/// parsers.
 const DEPTH_MAX: usize = 120;
 
 /// The reason why a binding to an output cannot be resolved.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unresolved {
-    #[error("{path}: nothing at `{pointer}` in the output of step `{step}`")]
+    #[error("{path}: the output of step `{step}` has no value at `{pointer}`")]
     Nothing {
         path: String,
         step: StepId,
         pointer: String,
     },
-    /// Rules 1 and 2 reject every field of an output that begins with `$`.
+    /// Rules 1 and 2 reject every output field whose name starts with `$`.
     #[error(
-        "{path}: the output of step `{step}` names a secret or another reference (a member that starts with `$`) at or below `{pointer}`, which only a plan may"
+        "{path}: the output of step `{step}` contains a secret or other reference (a field starting with \
+         `$`) at or below `{pointer}`; only a plan may contain references"
     )]
     HoldsReference {
         path: String,
         step: StepId,
         pointer: String,
     },
-    /// A worker would replace the field with the secret, as if the plan had asked for it.
+    /// A worker would replace the field with the secret, as if the plan had requested it.
     #[error(
         "{path}: the output of step `{step}` contains a field `$secret` at or below `{pointer}`; only a plan may refer to a secret"
     )]
@@ -43,7 +44,8 @@ pub enum Unresolved {
         pointer: String,
     },
     #[error(
-        "{path}: the output of step `{step}` has {found} at `{pointer}`, and a text takes only texts, numbers and booleans"
+        "{path}: the output of step `{step}` has {found} at `{pointer}`, but `$text` accepts only strings, \
+         numbers and booleans"
     )]
     NotForText {
         path: String,
@@ -51,26 +53,24 @@ pub enum Unresolved {
         pointer: String,
         found: &'static str,
     },
-    #[error("{path}: with it the inputs would have more than {limit} bytes")]
+    #[error("{path}: with this value, the inputs would exceed {limit} bytes")]
     TooLarge { path: String, limit: usize },
-    #[error("{path}: with it the inputs would take more than {limit} bytes of memory")]
+    #[error("{path}: with this value, the inputs would use more than {limit} bytes of memory")]
     TooHeavy { path: String, limit: usize },
-    #[error(
-        "with what they are bound to, more than {DEPTH_MAX} objects and lists are in each other"
-    )]
+    #[error("the resolved inputs are nested more than {DEPTH_MAX} levels deep")]
     TooDeep,
 }
 
-/// The result of a step that is over, for the steps after it.
+/// The result of a finished step, as seen by later steps.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Given<'a> {
     Output(&'a Value),
-    /// The step was skipped. Whoever has a default takes that.
+    /// The step was skipped. References to it use their default, if they have one.
     Nothing,
 }
 
-/// Returns a step's inputs with every output bound. Secrets stay as references. `given` returns
-/// `None` for a step that is not over.
+/// Returns a step's inputs with all output references resolved. Secrets remain references. `given` returns `None`
+/// for a step that has not finished.
 pub fn resolve<'a>(
     with: &Value,
     given: impl Fn(&StepId) -> Option<Given<'a>>,
@@ -112,7 +112,7 @@ struct Resolution<F> {
     rules: Rules,
     given: F,
     faults: Vec<Unresolved>,
-    /// The sizes of the values bound so far.
+    /// The total size of the values resolved so far.
     bytes: usize,
     weighs: usize,
 }
@@ -150,7 +150,7 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
         'a: 'b,
     {
         let Reference { place, default } = reference;
-        // Parameters were filled in when the plan was compiled.
+        // Parameters were substituted when the plan was compiled.
         let Place::Output { step, pointer } = place else {
             return None;
         };
@@ -190,7 +190,7 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
         }
     }
 
-    /// Returns whether the inputs may have a value of this size too.
+    /// Adds a value's size to the totals and returns whether they are still within the limits.
     fn has_room(&mut self, path: &str, bytes: usize, weighs: usize) -> bool {
         self.bytes = self.bytes.saturating_add(bytes);
         self.weighs = self.weighs.saturating_add(weighs);
@@ -209,7 +209,7 @@ impl<'a, F: Fn(&StepId) -> Option<Given<'a>>> Resolution<F> {
         } else {
             return true;
         };
-        // One fault about the size is enough, so later bindings do not repeat it.
+        // Report the size limit once, not again for each later binding.
         if !matches!(
             self.faults.last(),
             Some(Unresolved::TooLarge { .. } | Unresolved::TooHeavy { .. })

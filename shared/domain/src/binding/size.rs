@@ -2,14 +2,13 @@
 
 use serde_json::Value;
 
-/// Estimates the memory that a value takes, in bytes.
+/// Estimates the memory used by a value, in bytes.
 pub fn weight(value: &Value) -> usize {
-    /// Sizes of a value itself, of the separate memory of a text or a list, and of an object's
-    /// table.
+    /// Sizes of the value itself, of the heap allocation of a string or list, and of an object's table.
     const VALUE: usize = 32;
     const ELSEWHERE: usize = 16;
     const TABLE: usize = 320;
-    /// The slot of a member, without the text of its name.
+    /// Size of a field's slot, excluding the bytes of its name.
     const MEMBER: usize = 48;
     match value {
         Value::Null | Value::Bool(_) | Value::Number(_) => VALUE,

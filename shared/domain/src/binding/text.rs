@@ -1,11 +1,11 @@
-//! Texts with values in them: `Dear {{/steps/order/output/name}}, {{/params/amount}} is refunded`.
+//! String templates, such as `Dear {{/steps/order/output/name}}, {{/params/amount}} is refunded`.
 //!
-//! Between the braces stands the place of a value. After a `|` stands what is written if the value
-//! is absent: `{{/steps/order/output/name|customer}}`. A literal `{{` is written `{{{{`. Spaces
-//! around a place and a default do not count.
+//! The double braces enclose the path of a value. An optional default follows a `|` and is used if the value is
+//! missing: `{{/steps/order/output/name|customer}}`. A literal `{{` is escaped as `{{{{`. Whitespace around the
+//! path and the default is ignored.
 //!
-//! A text takes texts, numbers and booleans. Secrets are refused, because the text would hold them
-//! in the log.
+//! Templates accept strings, numbers and booleans. Secrets are rejected because the rendered string is stored in
+//! the log.
 
 use std::fmt::Write as _;
 
@@ -41,7 +41,7 @@ impl Template {
             if braces % 4 >= 2 {
                 let Some((place, after)) = after.split_once("}}") else {
                     return Err(Malformed(
-                        "`{{` has no `}}` after it; a literal `{{` is written `{{{{`".to_owned(),
+                        "`{{` has no closing `}}`; escape a literal `{{` as `{{{{`".to_owned(),
                     ));
                 };
                 parts.push(Part::Said(std::mem::take(&mut said)));
@@ -61,7 +61,7 @@ impl Template {
         })
     }
 
-    /// Returns the text with the values that `value` returns. The others stay as they are written.
+    /// Substitutes each reference for which `value` returns a string, and keeps the others.
     #[must_use]
     pub fn filled(&self, mut value: impl FnMut(&Reference) -> Option<String>) -> Self {
         let parts = self.0.iter().map(|part| match part {
@@ -71,7 +71,7 @@ impl Template {
         Self(parts.collect())
     }
 
-    /// Returns the text with other references in the place of those for which `other` returns one.
+    /// Replaces each reference for which `other` returns a new reference, and keeps the others.
     #[must_use]
     pub fn redirected(&self, mut other: impl FnMut(&Reference) -> Option<Reference>) -> Self {
         let parts = self.0.iter().map(|part| match part {
@@ -81,7 +81,7 @@ impl Template {
         Self(parts.collect())
     }
 
-    /// The input that means this text.
+    /// Returns the template as a step input: a plain string if it has no references, otherwise a `$text` binding.
     pub fn input(&self) -> Value {
         match self.settled() {
             Some(text) => Value::String(text),
@@ -89,7 +89,7 @@ impl Template {
         }
     }
 
-    /// The text, if it has all its values.
+    /// Returns the rendered string if no references remain.
     pub fn settled(&self) -> Option<String> {
         let said = self.0.iter().map(|part| match part {
             Part::Said(said) => Some(said.as_str()),
@@ -98,12 +98,12 @@ impl Template {
         said.collect()
     }
 
-    /// Writes the text so that it is read again as the same one, whatever its values contain.
+    /// Serializes the template so that it parses back to the same template, regardless of the substituted values.
     pub fn written(&self) -> String {
         let (mut written, mut said) = (String::new(), String::new());
         for part in &self.0 {
             match part {
-                // Braces of two parts may meet.
+                // Join adjacent literals before escaping, because their braces may form a pair.
                 Part::Said(more) => said.push_str(more),
                 Part::Value(reference) => {
                     escape(&std::mem::take(&mut said), &mut written);
@@ -131,22 +131,24 @@ fn reference(written: &str) -> Result<Reference, Malformed> {
     match place {
         Some(place) => Ok(Reference { place, default }),
         None if ["$secret", "/secret"].iter().any(|it| written.trim().starts_with(it)) => Err(Malformed(
-            "a text takes no secrets, because it is stored: pass the secret alone, with `$secret`"
+            "`$text` cannot contain secrets because its result is stored: pass the secret as a separate \
+             input with `$secret`"
                 .to_owned(),
         )),
         None => Err(Malformed(format!(
-            "`{written}` is neither `/steps/<id>/output/<pointer>` nor `/params/<pointer>` nor `/item/<pointer>`; a literal `{{{{` is written `{{{{{{{{`"
+            "invalid placeholder `{written}`: expected `/steps/<id>/output/<pointer>`, `/params/<pointer>` \
+             or `/item/<pointer>`; escape a literal `{{{{` as `{{{{{{{{`"
         ))),
     }
 }
 
-/// Writes literal text. Each pair of braces is doubled, so an odd one may stand before a value.
+/// Escapes literal text. Only pairs of braces are doubled, so a single brace may precede a placeholder.
 fn escape(said: &str, written: &mut String) {
     written.push_str(&said.replace("{{", "{{{{"));
 }
 
 fn write(Reference { place, default }: &Reference, written: &mut String) {
-    // Writing to a text cannot fail.
+    // Writing to a `String` cannot fail.
     let _ = match place {
         Place::Output { step, pointer } => write!(written, "{{{{/steps/{step}/output{pointer}"),
         Place::Param(pointer) => write!(written, "{{{{/params{pointer}"),
@@ -158,8 +160,8 @@ fn write(Reference { place, default }: &Reference, written: &mut String) {
     written.push_str("}}");
 }
 
-/// Returns a value as it stands in a text, or the kind of a value that cannot stand there. The
-/// default also stands for `null`.
+/// Formats a value for a template, or returns a description of its type if templates do not support it. The default
+/// also replaces `null`.
 pub fn shown_or(value: &Value, default: Option<&Value>) -> Result<String, &'static str> {
     let value = match default {
         Some(default) if value.is_null() => default,
@@ -168,7 +170,7 @@ pub fn shown_or(value: &Value, default: Option<&Value>) -> Result<String, &'stat
     shown(value).ok_or_else(|| kind(value))
 }
 
-/// Returns a value as it stands in a text, or `None` if it cannot stand there.
+/// Formats a value for a template, or returns `None` if its type is not supported.
 fn shown(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(decimal::digits(text).unwrap_or(text).to_owned()),
@@ -178,7 +180,7 @@ fn shown(value: &Value) -> Option<String> {
     }
 }
 
-/// Writes a number without an exponent, and a whole one without a fraction.
+/// Formats a number without an exponent, and a whole number without a fractional part.
 fn digits(number: &Number) -> String {
     match number.as_f64() {
         Some(float) if number.is_f64() => float.to_string(),
@@ -186,13 +188,13 @@ fn digits(number: &Number) -> String {
     }
 }
 
-/// The kind of a value that cannot stand in a text.
+/// Describes the type of a value for error messages.
 pub(crate) const fn kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "`null`",
         Value::Bool(_) => "a boolean",
         Value::Number(_) => "a number",
-        Value::String(_) => "a text",
+        Value::String(_) => "a string",
         Value::Array(_) => "a list",
         Value::Object(_) => "an object",
     }

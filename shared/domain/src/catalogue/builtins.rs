@@ -1,4 +1,4 @@
-//! The built-in skills, and the inputs that their steps read.
+//! The built-in skills, and parsers for their inputs.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{Builtin, EntryPoint, InstalledSkill};
 
-/// The longest that a `core.wait` or a `core.signal` may take: 30 days.
+/// The maximum duration of a `core.wait` or `core.signal` step: 30 days.
 pub const WAIT_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1000;
 
 /// Reads the duration of a `core.wait` from its inputs. A plan encodes `1000.0` and `1000` as the
@@ -22,14 +22,15 @@ pub(crate) fn wait_ms(inputs: &Value) -> Option<u64> {
     std::str::from_utf8(&canonical).ok()?.parse().ok()
 }
 
-/// Reads how long a `core.signal` waits from its inputs: as long as possible, unless they say less.
+/// Reads the timeout of a `core.signal` from its inputs. Defaults to the maximum.
 pub(crate) fn signal_ms(inputs: &Value) -> u64 {
     let within = inputs.get("withinMs");
     let ms = within.and_then(|ms| wait_ms(&json!({ "ms": ms })));
     ms.unwrap_or(WAIT_MS_MAX)
 }
 
-/// `core.echo`, `core.wait` and `core.signal`: part of the build, so there is nothing to install or to trust.
+/// Returns `core.echo`, `core.wait` and `core.signal`. They are compiled in, so they need no installation or
+/// trusted publisher.
 pub(super) fn builtins() -> BTreeMap<SkillKey, Arc<InstalledSkill>> {
     let echo = json!({ "actions": { "echo": {
         "description": "answers with its input",

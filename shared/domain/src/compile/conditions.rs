@@ -1,4 +1,4 @@
-//! Checks the conditions of steps, and records them with what they need to be decided again.
+//! Validates step conditions and records them with the data needed to re-evaluate them.
 
 use std::rc::Rc;
 
@@ -24,8 +24,7 @@ pub(super) fn read(step: &DraftStep, findings: &mut Findings) -> Option<Rc<Parse
     parsed.ok()
 }
 
-/// Checks that everything exists that the condition of a step reads, and that the condition can be
-/// true or false.
+/// Checks that everything a step's condition references exists, and that the condition can evaluate to a boolean.
 pub(super) fn check(
     resolved: &Resolved<'_>,
     all: &[Resolved<'_>],
@@ -45,10 +44,11 @@ pub(super) fn check(
             let mut items = all.iter().filter_map(|other| other.step.item.as_ref());
             let message = if items.any(|item| item.list == *id) {
                 format!(
-                    "`{id}` is a step for each item of a list: read one of them, as in `steps[\"{id}-0\"].output`"
+                    "`{id}` expands to one step per list item: reference a single item, as in \
+                     `steps[\"{id}-0\"].output`"
                 )
             } else {
-                format!("there is no step `{id}`")
+                format!("unknown step `{id}`")
             };
             findings.add(&path, "UNKNOWN_STEP", message);
         }
@@ -57,12 +57,12 @@ pub(super) fn check(
         findings.add(
             &path,
             "PARAM_OUTSIDE_PLAYBOOK",
-            "`params` are a playbook's parameters: write the value itself",
+            "`params` is only available in a playbook: use a literal value",
         );
     }
     let item = resolved.step.item.as_ref();
     if condition.reads_item && item.is_none() && resolved.step.for_each.is_none() {
-        let message = "there is an `item` only in a step with `forEach`";
+        let message = "`item` is only available in a step with `forEach`";
         findings.add(&path, "ITEM_OUTSIDE_LIST", message);
     }
     let scope = Scope {
@@ -75,7 +75,7 @@ pub(super) fn check(
     }
 }
 
-/// The condition as the plan records it, with the parameters that it reads.
+/// Returns the condition as recorded in the plan, including the parameters that it reads.
 pub(super) fn recorded(
     resolved: &Resolved<'_>,
     params: Option<&Params<'_>>,
@@ -92,7 +92,7 @@ pub(super) fn recorded(
         cel: resolved.step.when.clone()?,
         engine: rules.condition_engine(),
         params: read,
-        // A `null` is not written, and read again as such.
+        // A `null` item is omitted, and an omitted item is read back as `null`.
         item: (resolved.step.item.as_ref())
             .filter(|item| parsed.reads_item && !item.value.is_null())
             .map(|item| item.value.clone()),

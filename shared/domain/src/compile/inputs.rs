@@ -1,4 +1,4 @@
-//! Checks whether the inputs of a step fit its action, as far as they are known before it runs.
+//! Validates a step's inputs against its action's schema, as far as they are known at compile time.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::{
     schema::{self, Fault, InvalidSchema},
 };
 
-/// Checks the inputs of one step. `reported` holds pointers to bindings that have findings already.
+/// Checks the inputs of one step. `reported` contains the pointers of bindings that already have findings.
 pub(super) fn check(
     resolved: &Resolved<'_>,
     all: &[Resolved<'_>],
@@ -31,7 +31,7 @@ pub(super) fn check(
         findings.add(
             &base,
             "INPUT_TOO_LARGE",
-            format!("more than {limit} bytes: pass a reference to what is large"),
+            format!("the inputs exceed {limit} bytes: pass large data by reference"),
         );
     }
     for bound in &resolved.bound {
@@ -71,19 +71,19 @@ pub(super) fn check(
     }
 }
 
-/// Checks the size of the inputs of all steps together. A playbook may repeat a parameter in each step.
+/// Checks the combined size of all steps' inputs. A playbook may repeat a parameter in every step.
 pub(super) fn check_total(all: &[Resolved<'_>], rules: Rules, findings: &mut Findings) {
     let total: usize = all.iter().map(|it| binding::size(&it.step.with)).sum();
     let limit = rules.sizes().plan;
     if total > limit {
         let message = format!(
-            "the inputs of all steps have {total} bytes, and the limit is {limit}: split the plan"
+            "the inputs of all steps total {total} bytes, which exceeds the limit of {limit}: split the plan"
         );
         findings.add("/steps", "INPUT_TOO_LARGE", message);
     }
 }
 
-/// The place in the draft of a place in the inputs.
+/// Maps a path in the inputs to the corresponding path in the draft.
 fn as_written(path: &str, bound: &[Bound]) -> String {
     let within = bound.iter().find_map(|bound| match &bound.binding {
         Ok(Binding::Literal(_)) if starts_with(path, &bound.path) => {
@@ -95,8 +95,8 @@ fn as_written(path: &str, bound: &[Bound]) -> String {
     within.unwrap_or_else(|| path.to_owned())
 }
 
-/// Returns the faults of `with` that do not depend on the places `open`, whose values are not known.
-/// They are checked once the values are known.
+/// Returns the schema violations in `with` that do not depend on the `open` paths. The values at those paths are
+/// validated later, once they are known.
 pub(crate) fn faults(
     schema: &Value,
     with: &Value,
@@ -122,7 +122,7 @@ fn check_numbers(value: &Value, path: &str, findings: &mut Findings) {
                 findings.add(
                     path,
                     "NUMBER_NOT_EXACT",
-                    format!("{number} cannot be represented exactly: send it as a text"),
+                    format!("{number} cannot be represented exactly: send it as a string"),
                 );
             }
         }
@@ -140,7 +140,7 @@ fn check_numbers(value: &Value, path: &str, findings: &mut Findings) {
     }
 }
 
-/// Returns whether `keyword` can fail on an object because of the value of one of its members.
+/// Returns whether `keyword` can fail on an object because of the value of one of its fields.
 fn depends_on_members(keyword: &str) -> bool {
     matches!(
         keyword,
