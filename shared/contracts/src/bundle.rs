@@ -1,4 +1,4 @@
-//! A policy bundle: everything the verifier decides by, as one document with one hash.
+//! Policy bundles. A bundle contains all of the verifier's configuration in one document with one hash.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,39 +13,39 @@ use crate::{
     time::Timestamp,
 };
 
-/// Its id is the SHA-256 of its canonical JSON.
+/// A policy bundle. Its ID is the SHA-256 digest of its canonical JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Bundle {
-    /// A Cedar schema in Cedar's own syntax; empty means the one this build ships.
+    /// A Cedar schema in Cedar syntax. If empty, the schema included in this build is used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub schema: String,
-    /// Cedar policies by file name.
+    /// Cedar policies, keyed by file name.
     #[serde(default)]
     pub policies: BTreeMap<String, String>,
-    /// Numbers that policies compare with, by name.
+    /// Named numeric thresholds that policies can compare values against.
     #[serde(default)]
     pub thresholds: BTreeMap<String, i64>,
     #[serde(default)]
     pub trust: Trust,
-    /// Inputs that policies read as `context.inputs.<name>`, or that limits count by. A manifest makes them
-    /// visible under these names.
+    /// Inputs that policies read as `context.inputs.<name>`, or that budgets use for counting. A manifest exposes
+    /// action inputs under these names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub inputs: BTreeMap<String, InputType>,
-    /// Counts and sums over time, which policies read as `context.limits.<name>`.
+    /// Budgets: counts and sums over a time window. Policies read them as `context.limits.<name>`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, Limit>,
-    /// The time zone of `context.time` and of limits, such as `Europe/Berlin`. UTC where it is absent.
+    /// The time zone for `context.time` and budgets, such as `Europe/Berlin`. Defaults to UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
 }
 
-/// Whose skills are accepted: a manifest by a listed publisher, of an accepted provenance, signed
-/// with one of the publisher's keys. What is not listed is refused.
+/// The publishers whose skills are trusted. A manifest is accepted only if its publisher is listed, its provenance
+/// is accepted, and it is signed with one of the publisher's keys.
 ///
-/// The signature of a manifest says more than it signs: `keyId`, `issuedAt` and `expiresAt` stand
-/// beside the signed bytes, and whoever holds a manifest can change them. So they never make a
-/// signature better, and a limit that must hold is written here.
+/// A manifest's signature does not cover its own `keyId`, `issuedAt` and `expiresAt` fields, so anyone who has the
+/// manifest can change them. These fields therefore never make a signature more trusted. Configure any restriction
+/// that must be enforced here.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Trust {
@@ -57,44 +57,44 @@ pub struct Trust {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct TrustedPublisher {
     pub id: String,
-    /// Accepted values of `publisher.provenance`, as they are written. With none here and no
-    /// prefixes, none is accepted.
+    /// Accepted values of `publisher.provenance`, matched exactly. If both this list and the prefix list are empty,
+    /// no provenance is accepted.
     pub provenances: BTreeSet<String>,
-    /// Accepted beginnings of `publisher.provenance`, such as `ci:acme/`.
+    /// Accepted prefixes of `publisher.provenance`, such as `ci:acme/`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub provenance_prefixes: BTreeSet<String>,
     pub keys: Vec<TrustedKey>,
-    /// A signature whose own `expiresAt` has passed is accepted all the same. How long a key is
-    /// trusted is said by its `notAfter`.
+    /// Whether to accept a signature whose `expiresAt` has passed. To limit how long a key is trusted, set the
+    /// key's `notAfter`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_expired_signatures: bool,
 }
 
-/// A key is trusted by its bytes, however they are spelt, and never by a name. Its algorithm is
-/// that of the key: `ed25519`, or `rsa-pss-sha256` for RSA.
+/// A trusted public key. Keys are matched by their bytes, regardless of encoding, and never by name. The key type
+/// determines the algorithm: `ed25519`, or `rsa-pss-sha256` for RSA.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct TrustedKey {
-    /// SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64.
+    /// The public key: SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64.
     pub public_key: String,
-    /// Its name. A signature that calls this key by another is refused; one that calls it nothing
-    /// is not.
+    /// The key's name. A signature that specifies a different name for this key is rejected. A signature that
+    /// specifies no name is accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_id: Option<String>,
-    /// Trusted from this instant on, by the clock of the control plane.
+    /// The time from which the key is trusted, according to the control plane's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_before: Option<Timestamp>,
-    /// Trusted until this instant, by the clock of the control plane, whatever a signature says of
-    /// its own age. What was installed by then stays installed.
+    /// The time until which the key is trusted, according to the control plane's clock and regardless of the
+    /// timestamps in a signature. Skills installed before this time remain installed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_after: Option<Timestamp>,
 }
 
-/// A fault of a bundle.
+/// A validation error in a bundle.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BundleFinding {
-    /// JSON pointer into the bundle.
+    /// A JSON pointer to the location in the bundle.
     pub path: String,
     pub code: String,
     pub message: String,
@@ -116,7 +116,7 @@ impl From<BundleFinding> for Finding {
 }
 
 impl Bundle {
-    /// JSON Schema of a bundle.
+    /// Returns the JSON Schema of a bundle.
     pub fn schema() -> Value {
         schemars::schema_for!(Self).to_value()
     }

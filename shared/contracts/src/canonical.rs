@@ -1,10 +1,10 @@
-//! Canonical JSON and SHA-256: the bytes of everything that is hashed.
+//! Canonical JSON and SHA-256, used for all hashed data.
 //!
-//! The encoding is RFC 8785, except for integers beyond ±2⁵³. The RFC rounds them to doubles, so two
-//! different ids could have the same digest. [`Version`] defines what happens to them instead.
+//! The encoding is RFC 8785, except for integers beyond ±2⁵³. The RFC rounds them to doubles, so two different IDs
+//! could have the same digest. [`Version`] defines how they are handled instead.
 //!
-//! * [`decimal`]: numbers that fit neither an integer nor a double
-//! * [`reading`]: incoming JSON, parsed the same way at every entry point
+//! * [`decimal`]: numbers that neither an integer nor a double can represent
+//! * [`reading`]: parsing of incoming JSON, identical at every entry point
 
 use std::{fmt, io, str::FromStr};
 
@@ -19,19 +19,19 @@ pub mod decimal;
 pub mod reading;
 mod writing;
 
-/// A SHA-256, written as 64 lower-case hexadecimal digits.
+/// A SHA-256 digest, written as 64 lowercase hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest([u8; 32]);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a digest is 64 lower-case hexadecimal digits")]
+#[error("invalid digest: expected 64 lowercase hexadecimal digits")]
 pub struct InvalidDigest;
 
-/// The version of the canonical encoding. Both produce the same bytes for every value that the first
-/// accepts, so a digest never changes with the version.
+/// The version of the canonical encoding. Both versions produce the same bytes for every value that version 1
+/// accepts, so a digest does not depend on the version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Version {
-    /// Version 1, used by rules 1 and 2: whole numbers beyond ±2⁵³ are rejected.
+    /// Version 1, used by rules versions 1 and 2. Integers beyond ±2⁵³ are rejected.
     SafeIntegers,
     /// Version 2: 64-bit integers are written with all their digits, large doubles as in RFC 8785, and
     /// longer numbers as they were received.
@@ -40,7 +40,7 @@ pub enum Version {
 }
 
 impl Version {
-    /// The version that belongs to a version of the rules.
+    /// Returns the encoding version for a rules version.
     pub const fn of_rules(rules: u32) -> Self {
         if rules < 3 {
             Self::SafeIntegers
@@ -49,7 +49,7 @@ impl Version {
         }
     }
 
-    /// The canonical bytes of anything that serialises to JSON.
+    /// Returns the canonical JSON encoding of `value`.
     pub fn to_bytes<T: Serialize + ?Sized>(self, value: &T) -> Result<Vec<u8>, NotCanonical> {
         let mut writing = Writing::new(self);
         // The formatter keeps the output in `out`, so nothing has to reach the writer.
@@ -64,7 +64,7 @@ impl Version {
         }
     }
 
-    /// Digest of the canonical JSON of `value`.
+    /// Returns the digest of the canonical JSON of `value`.
     pub fn digest<T: Serialize + ?Sized>(self, value: &T) -> Result<Digest, NotCanonical> {
         Ok(Digest::of(&self.to_bytes(value)?))
     }
@@ -92,8 +92,8 @@ impl Digest {
         Self(Sha256::digest(bytes).into())
     }
 
-    /// Digest of a list of parts. Each part is preceded by its length, so no two different lists
-    /// give the same digest.
+    /// Returns the digest of a list of parts. Each part is prefixed with its length, so different lists never
+    /// produce the same hash input.
     pub fn of_parts<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Self {
         let mut hasher = Sha256::new();
         for part in parts {
@@ -103,7 +103,7 @@ impl Digest {
         Self(hasher.finalize().into())
     }
 
-    /// Digest of the canonical JSON of `value`.
+    /// Returns the digest of the canonical JSON of `value`.
     pub fn of_json<T: Serialize>(value: &T) -> Result<Self, NotCanonical> {
         Ok(Self::of(&to_bytes(value)?))
     }
@@ -172,12 +172,12 @@ impl JsonSchema for Digest {
     }
 }
 
-/// The canonical bytes of anything that serialises to JSON, in the newest version.
+/// Returns the canonical JSON encoding of `value`, using the latest version.
 pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, NotCanonical> {
     Version::Lossless.to_bytes(value)
 }
 
-/// A finite number as ECMAScript's `Number::toString` writes it.
+/// Formats a finite number like ECMAScript's `Number::toString`.
 pub fn ecmascript(float: f64) -> String {
     /// Integers with more digits than this are written with an exponent.
     const POSITIONAL_MAX: usize = 21;
@@ -208,12 +208,11 @@ pub fn ecmascript(float: f64) -> String {
     format!("{sign}{whole}.{fraction}")
 }
 
-/// The shortest digits that read back as the same number, in scientific notation. If several are
-/// equally short, the closest is taken; if two are equally close, the even one.
+/// Returns the shortest representation that round-trips, in scientific notation. Ties are resolved by choosing the
+/// closest representation, and then the even one.
 fn shortest(float: f64) -> String {
     let shortest = format!("{float:e}");
-    // Rust takes the upper of two equally close spellings. If the number of digits is given, it
-    // takes the even one.
+    // Rust rounds up between two equally close representations. With an explicit precision, it rounds to even.
     let digits = shortest
         .bytes()
         .take_while(|b| *b != b'e')

@@ -1,5 +1,5 @@
-//! The form of a plan draft, for whoever writes one: people, editors and models. Drafts are read by
-//! `domain`, which finds all their faults at once.
+//! The schema of a plan draft, for authors, editors and models. Drafts are parsed by `domain`, which reports all
+//! errors at once.
 
 use std::collections::BTreeMap;
 
@@ -8,90 +8,92 @@ use serde_json::Value;
 
 use crate::{ids::StepId, plan::RetryPolicy};
 
-/// A plan as it is offered.
+/// A draft: a proposed plan, before compilation.
 #[derive(Debug, JsonSchema)]
 #[schemars(deny_unknown_fields, extend("$id" = "urn:control-plane:files:draft"))]
-#[expect(dead_code, reason = "the type stands for its schema")]
+#[expect(dead_code, reason = "the type exists only to generate its schema")]
 pub struct Draft {
     #[schemars(length(min = 1, max = 256))]
     steps: Vec<Step>,
 }
 
-/// One step. It starts when all steps that it needs are completed, and is skipped if one of them
-/// was skipped.
+/// A step of the plan. It starts when all the steps it needs have completed, and is skipped if any of them was
+/// skipped.
 #[derive(Debug, JsonSchema)]
 #[schemars(rename_all = "camelCase", deny_unknown_fields)]
-#[expect(dead_code, reason = "the type stands for its schema")]
+#[expect(dead_code, reason = "the type exists only to generate its schema")]
 struct Step {
     id: StepId,
-    /// What the step does: `skill.key/action`, or `skill.key@1.0.0/action` for one version.
+    /// The action to run: `skill.key/action`, or `skill.key@1.0.0/action` for a specific version.
     #[schemars(regex(pattern = r"^[^/@#\s]+(@[^/@#\s]+)?/[A-Za-z0-9._-]+$"))]
     uses: String,
-    /// The steps that must be completed first. Those whose output is used are added by themselves.
+    /// The steps that must complete before this one starts. Steps whose output this step uses are added
+    /// automatically.
     #[schemars(default)]
     needs: Option<Vec<StepId>>,
-    /// The steps that must be over first, completed or skipped.
+    /// The steps that must either complete or be skipped before this one starts.
     #[schemars(default)]
     after: Option<Vec<StepId>>,
-    /// A condition in the Common Expression Language. If it is false, the step is skipped. It reads
-    /// `steps.<id>.output`, in a playbook `params.<name>`, and beside `forEach` the `item`:
+    /// A condition in the Common Expression Language (CEL). If it is false, the step is skipped. It can read
+    /// `steps.<id>.output`, `params.<name>` in a playbook, and `item` if the step has `forEach`. Example:
     /// `steps.order.output.amount > 100.0`.
     #[schemars(default, length(min = 1, max = 1000))]
     when: Option<String>,
-    /// A list, or a parameter that is one: `{"$param": "/orders"}`. There is a step for each of its
-    /// items. Those of a step `refund` are `refund-0`, `refund-1` and so on.
+    /// A list, or a reference to a list parameter such as `{"$param": "/orders"}`. The step is expanded into one
+    /// step per item. For example, a step `refund` expands into `refund-0`, `refund-1` and so on.
     #[schemars(default)]
     for_each: Option<Items>,
-    /// How many of the steps for the items may run at the same time.
+    /// The maximum number of `forEach` steps that can run concurrently.
     #[schemars(default, range(min = 1, max = 256))]
     max_parallel: Option<u64>,
-    /// The inputs of the action. In the place of any value may stand:
+    /// The inputs of the action. Any value can be replaced by one of these expressions:
     ///
-    /// * `{"$from": "/steps/<id>/output/<pointer>"}`: a part of an earlier output
-    /// * `{"$param": "/<pointer>"}`: a parameter of a playbook
-    /// * `{"$text": "Dear {{/steps/<id>/output/<pointer>}}"}`: a text with values in it, also of
-    ///   parameters: `{{/params/<pointer>}}`. A literal `{{` is written `{{{{`.
-    /// * `{"$item": "/<pointer>"}`: the item of `forEach` that the step is for, in a text
-    ///   `{{/item/<pointer>}}`
-    /// * `{"$secret": "<name>"}`: a secret, which only the worker knows
-    /// * `{"$literal": …}`: plain data with members that begin with `$`
+    /// * `{"$from": "/steps/<id>/output/<pointer>"}`: a value from the output of an earlier step
+    /// * `{"$param": "/<pointer>"}`: a playbook parameter
+    /// * `{"$text": "Dear {{/steps/<id>/output/<pointer>}}"}`: a string template. Use `{{/params/<pointer>}}` to
+    ///   insert a parameter, and `{{{{` for a literal `{{`.
+    /// * `{"$item": "/<pointer>"}`: the current `forEach` item. In a template, use `{{/item/<pointer>}}`.
+    /// * `{"$secret": "<name>"}`: a secret, whose value only the worker knows
+    /// * `{"$literal": …}`: literal data with field names that start with `$`
     ///
-    /// `$from`, `$param` and `$item` may have a `default` beside them, for a value that is absent or comes
-    /// from a step that was skipped. In a text it follows a `|`: `{{/params/name|customer}}`.
+    /// `$from`, `$param` and `$item` accept a `default` field, which is used if the value is missing or comes from
+    /// a skipped step. In a template, the default follows a `|`: `{{/params/name|customer}}`.
     #[schemars(default)]
     with: Option<BTreeMap<String, Value>>,
     #[schemars(default)]
     retry: Option<RetryPolicy>,
-    /// The time of one attempt, in milliseconds.
+    /// The timeout for each attempt, in milliseconds.
     #[schemars(default, range(min = 1, max = 900_000))]
     timeout_ms: Option<u64>,
-    /// What undoes the step. It runs if the step was done and the run fails or is cancelled later.
+    /// The action that compensates for this step. It runs if the step was performed and the execution later fails
+    /// or is canceled.
     #[schemars(default)]
     compensate: Option<Undoing>,
 }
 
-/// An action that takes back what a step did. Those of a run follow each other, the last step first.
+/// A compensation: an action that reverses the effect of a step. Compensations run one at a time, starting with the
+/// last step.
 #[derive(Debug, JsonSchema)]
 #[schemars(rename_all = "camelCase", deny_unknown_fields)]
-#[expect(dead_code, reason = "the type stands for its schema")]
+#[expect(dead_code, reason = "the type exists only to generate its schema")]
 struct Undoing {
-    /// Like `uses` of a step.
+    /// The action to run, in the same format as a step's `uses`.
     #[schemars(regex(pattern = r"^[^/@#\s]+(@[^/@#\s]+)?/[A-Za-z0-9._-]+$"))]
     uses: String,
-    /// Like `with` of a step. It may take the output of the step that is undone, and of the steps
-    /// that this one needs. Any other output must have a `default`.
+    /// The inputs of the action, in the same format as a step's `with`. They can reference the output of the
+    /// compensated step and of the steps that it needs. A reference to any other output must have a `default`.
     #[schemars(default)]
     with: Option<BTreeMap<String, Value>>,
     #[schemars(default)]
     retry: Option<RetryPolicy>,
-    /// The time of one attempt, in milliseconds.
+    /// The timeout for each attempt, in milliseconds.
     #[schemars(default, range(min = 1, max = 900_000))]
     timeout_ms: Option<u64>,
 }
 
 #[derive(Debug, JsonSchema)]
 #[schemars(untagged)]
-#[expect(dead_code, reason = "the type stands for its schema")]
+#[expect(dead_code, reason = "the type exists only to generate its schema")]
 enum Items {
     Written(Vec<Value>),
     Bound(BTreeMap<String, Value>),

@@ -1,8 +1,8 @@
-//! An event on the wire: `CloudEvents` 1.0 in the binary mode of the NATS binding, with a
-//! `MessagePack` payload, hashed and chained to the event before it.
+//! The wire format of events: `CloudEvents` 1.0 in the binary mode of the NATS binding, with a `MessagePack`
+//! payload. Each event is hashed and chained to its predecessor.
 //!
-//! There are few headers, because each one costs at every hop, and none repeats the subject.
-//! Everything here works on the stored bytes, never on bytes that were encoded again.
+//! Headers add overhead at every hop, so there are few of them and none duplicates the subject. This module always
+//! operates on the stored bytes, never on re-encoded ones.
 
 use std::{borrow::Cow, collections::BTreeMap, fmt::Write as _, str::FromStr};
 
@@ -20,17 +20,16 @@ use crate::{
 pub const CONTENT_TYPE: &str = "application/msgpack";
 const SPEC_VERSION: &str = "1.0";
 
-/// The most headers a stored event may have, and the most bytes in one name and in one value.
+/// The maximum number of headers in a stored event, and the maximum size in bytes of a header name and value.
 pub const HEADERS_MAX: usize = 32;
 pub const HEADER_NAME_BYTES_MAX: usize = 256;
 pub const HEADER_VALUE_BYTES_MAX: usize = 4096;
 
-/// Payloads above this many bytes are kept in the object store under their digest
-/// (`ce-dataref`), so that streams stay quick to read and no message nears the broker's limit of
-/// 1 MiB.
+/// The maximum size of an inline payload. Larger payloads are kept in the object store under their digest
+/// (`ce-dataref`), so that streams remain fast to read and no message approaches the broker's 1 MiB limit.
 pub const INLINE_PAYLOAD_BYTES_MAX: usize = 256 * 1024;
 
-/// Header names and values as they stand on the wire, sorted by name, without `Nats-*`.
+/// Header names and values in wire format, sorted by name, excluding `Nats-*`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Headers(Vec<(Cow<'static, str>, String)>);
 
@@ -39,7 +38,7 @@ pub struct Headers(Vec<(Cow<'static, str>, String)>);
 pub struct Envelope {
     pub subject: Subject,
     pub headers: Headers,
-    /// The complete payload, even if `ce-dataref` keeps it out of the stored message.
+    /// The complete payload, even if the stored message only references it with `ce-dataref`.
     pub payload: Bytes,
 }
 
@@ -53,42 +52,42 @@ pub struct Attributes {
     pub time: Timestamp,
     /// W3C trace context, as it was received.
     pub traceparent: Option<String>,
-    /// W3C trace state: notes that systems on the caller's path added about the trace.
+    /// W3C trace state: vendor-specific trace data added by upstream systems.
     pub tracestate: Option<String>,
-    /// The event or wake-up that led to this one.
+    /// The event or timer that caused this event.
     pub causation: Option<EventId>,
     /// The hash of the previous version. Absent for version 1.
     pub prev_hash: Option<Digest>,
     /// The digest of a payload that was too large to be stored in the event itself.
     pub data_ref: Option<Digest>,
-    /// Headers that a newer writer added. They are kept and hashed, but not interpreted.
+    /// Headers added by a newer writer. They are preserved and hashed, but not interpreted.
     pub extensions: BTreeMap<String, String>,
 }
 
-/// The reason why an event of the log may not have these headers.
+/// The reason a set of headers is invalid for an event in the log.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidHeaders {
     #[error("header `{0}` is missing")]
     Missing(&'static str),
-    #[error("header `{0}` is given twice")]
+    #[error("duplicate header `{0}`")]
     Twice(String),
-    #[error("header name `{0}` is not plain lower-case ASCII")]
+    #[error("header name `{0}` must be printable lowercase ASCII")]
     NotLowerCase(String),
-    #[error("header `{name}` has a value that cannot be read: `{value}`")]
+    #[error("invalid value `{value}` for header `{name}`")]
     Value { name: String, value: String },
     #[error("more than {HEADERS_MAX} headers")]
     TooMany,
-    #[error("the name or the value of header `{0}` is too long")]
+    #[error("the name or value of header `{0}` is too long")]
     TooLong(String),
 }
 
-/// Borrowed headers as they were received, with the order and the guarantees of [`Headers`].
+/// Received headers in borrowed form, with the same order and guarantees as [`Headers`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fields<'a>(Vec<(&'a str, &'a str)>);
 
 impl Headers {
-    /// Takes headers as the broker delivers them, one pair per value. Drops the broker's own
-    /// headers (`Nats-*`) and refuses those that a stored event may not have.
+    /// Parses headers as the broker delivers them, one pair per value. Drops the broker's own headers (`Nats-*`)
+    /// and rejects headers that are invalid for a stored event.
     pub fn from_wire<N: AsRef<str>, V: AsRef<str>>(
         pairs: impl IntoIterator<Item = (N, V)>,
     ) -> Result<Self, InvalidHeaders> {
@@ -157,8 +156,8 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// The index of a name in a list that is sorted by name, or the index where it belongs. Names
-/// nearly always arrive in order.
+/// Returns the index of a name in a list sorted by name, or its insertion index. Names almost always arrive in
+/// order.
 fn place<N: AsRef<str>, V>(sorted: &[(N, V)], name: &str) -> Result<usize, usize> {
     match sorted.last() {
         Some((last, _)) if last.as_ref() >= name => {
@@ -168,7 +167,7 @@ fn place<N: AsRef<str>, V>(sorted: &[(N, V)], name: &str) -> Result<usize, usize
     }
 }
 
-/// Refuses a header that a stored event may not have.
+/// Rejects a header that is invalid for a stored event.
 fn check(name: &str, value: &str) -> Result<(), InvalidHeaders> {
     if name.len() > HEADER_NAME_BYTES_MAX {
         return Err(InvalidHeaders::TooLong(printable(name)));
@@ -189,13 +188,12 @@ fn check(name: &str, value: &str) -> Result<(), InvalidHeaders> {
     Ok(())
 }
 
-/// True if `holds` is true for each byte. The loop never ends early, so that many bytes can be
-/// checked in one instruction.
+/// Returns whether `holds` is true for every byte. The loop does not short-circuit, so that it can be vectorized.
 fn of_all(text: &str, holds: impl Fn(u8) -> bool) -> bool {
     text.bytes().fold(true, |all, byte| all & holds(byte))
 }
 
-/// True if the broker itself adds or reads the header. Such a header is not part of the event.
+/// Returns whether the header is added or read by the broker. Such headers are not part of the event.
 pub fn is_broker_header(name: &str) -> bool {
     name.get(..5)
         .is_some_and(|prefix| prefix.eq_ignore_ascii_case("nats-"))
@@ -333,16 +331,16 @@ impl Attributes {
 }
 
 impl Envelope {
-    /// SHA-256 of `cp.event.v1`, the subject, every header sorted by name, and the payload, over
-    /// the stored bytes. `services/README.md` (Envelope and hash) has the layout, and committed test vectors
-    /// pin it.
+    /// Returns the SHA-256 digest of `cp.event.v1`, the subject, all headers sorted by name, and the payload,
+    /// computed over the stored bytes. `services/README.md` (Envelope and hash) documents the layout, and committed
+    /// test vectors verify it.
     pub fn hash(&self) -> Digest {
         let subject = self.subject.text();
         hash_of(&subject, self.headers.iter(), &self.stored_payload())
     }
 
-    /// The payload as the stream stores it. It is empty if `ce-dataref` refers to the payload, and
-    /// that header is hashed.
+    /// Returns the payload as stored in the stream. It is empty if `ce-dataref` references the payload, in which
+    /// case the hash covers that header.
     pub fn stored_payload(&self) -> Bytes {
         if self.headers.get("ce-dataref").is_some() {
             Bytes::new()
@@ -359,7 +357,7 @@ pub fn hash_of<'a>(
     headers: impl IntoIterator<Item = (&'a str, &'a str)>,
     stored_payload: &[u8],
 ) -> Digest {
-    // One call hashes all of it: hashing forty short texts one by one takes twice as long.
+    // Hash everything in one call: hashing forty short strings individually takes twice as long.
     let mut head = String::with_capacity(1024);
     for part in ["cp.event.v1\n", subject, "\n"] {
         head.push_str(part);
@@ -395,7 +393,7 @@ pub fn percent_encode(text: &str) -> String {
     encoded
 }
 
-/// Returns `None` for a broken escape, and for bytes that are not UTF-8.
+/// Decodes a percent-encoded string. Returns `None` for a malformed escape or invalid UTF-8.
 pub fn percent_decode(text: &str) -> Option<String> {
     if of_all(text, |byte| byte != b'%') {
         return Some(text.to_owned());

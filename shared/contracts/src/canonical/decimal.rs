@@ -2,8 +2,8 @@
 //!
 //! `serde_json::Value` cannot represent them, and its `arbitrary_precision` feature would change the bytes of
 //! stored events. In memory and in the log, such a number is therefore a *tagged* string: [`TAG`] followed by the
-//! number as it was written. JSON that enters is passed through [`tag`], and JSON that leaves through
-//! [`untag`], so clients and workers only see numbers. The readers of inputs reject a string that looks tagged.
+//! number's original text. Incoming JSON passes through [`tag`] and outgoing JSON through [`untag`], so clients and
+//! workers only see numbers. Input parsers reject strings that look tagged.
 
 use std::borrow::Cow;
 
@@ -11,10 +11,11 @@ use serde_json::Value;
 
 use super::reading::places::{self, Decimal};
 
-/// The prefix of a tagged number, with the version of this encoding. Its random part keeps it out of real data.
+/// The prefix of a tagged number, which includes the version of this encoding. The random part prevents collisions
+/// with real data.
 pub const TAG: &str = "$decimal.v1.c4e97b1d52a8f063:";
 
-/// The most digits that survive a round trip through a double, whatever they are.
+/// The maximum number of digits guaranteed to survive a round trip through a double.
 const SHORT_DIGITS_MAX: usize = 15;
 
 /// Returns the number in a tagged string, or `None` for any other string.
@@ -22,8 +23,8 @@ pub fn digits(text: &str) -> Option<&str> {
     text.strip_prefix(TAG).filter(|number| is_number(number))
 }
 
-/// Replaces each number that parsing would change by a tagged string. Everything else stays as it is, even
-/// invalid JSON.
+/// Replaces each number that would lose precision in parsing with a tagged string. Everything else is unchanged,
+/// including invalid JSON.
 pub fn tag(json: &[u8]) -> Cow<'_, [u8]> {
     let (mut tagged, mut copied) = (Vec::new(), 0);
     for (start, number) in places::numbers(json).filter(|(_, number)| is_long(number)) {
@@ -40,7 +41,7 @@ pub fn tag(json: &[u8]) -> Cow<'_, [u8]> {
     Cow::Owned(tagged)
 }
 
-/// Replaces each tagged string by its number, in JSON or in text that contains JSON. Keys stay strings.
+/// Replaces each tagged string with its number, in JSON or in text that contains JSON. Keys remain strings.
 pub fn untag(json: &str) -> Cow<'_, str> {
     let (mut untagged, mut copied) = (String::new(), 0);
     for (at, _) in json.match_indices(TAG) {
@@ -65,7 +66,7 @@ pub fn untag(json: &str) -> Cow<'_, str> {
     Cow::Owned(untagged)
 }
 
-/// Like [`untag`], for serialised JSON.
+/// Like [`untag`], for serialized JSON.
 pub fn untag_bytes(json: Vec<u8>) -> Vec<u8> {
     match str::from_utf8(&json).map(untag) {
         Ok(Cow::Owned(untagged)) => untagged.into_bytes(),
@@ -73,7 +74,7 @@ pub fn untag_bytes(json: Vec<u8>) -> Vec<u8> {
     }
 }
 
-/// Returns the value with a double for each tagged number, for validation against a schema.
+/// Returns the value with each tagged number replaced by a double, for schema validation.
 pub fn approximated(value: &Value) -> Cow<'_, Value> {
     fn has_tag(value: &Value) -> bool {
         match value {
@@ -102,8 +103,8 @@ pub fn approximated(value: &Value) -> Cow<'_, Value> {
     value
 }
 
-/// A double on the same side of every short number as `number`: `100.00000000000000000001` must neither pass
-/// `"maximum": 100` nor count as an integer.
+/// Returns a double that compares with every short number in the same way as `number`. For example,
+/// `100.00000000000000000001` must neither satisfy `"maximum": 100` nor count as an integer.
 fn approximation(number: &str) -> f64 {
     let signed: f64 = number.parse().unwrap_or_default();
     let nearest = signed.abs().min(f64::MAX);

@@ -1,11 +1,11 @@
-//! Parsing of incoming JSON. Every entry point uses this module, so the document that one service
-//! judges is the document that the next one runs: no member appears twice, no digit is lost, and a
-//! whole number is an integer however it is spelt (`2e4`, `20000.0`).
+//! Parsing of incoming JSON. Every entry point uses this module, so that the document one service evaluates is the
+//! document the next one executes. Fields are unique, no digits are lost, and a whole number is an integer in any
+//! notation (`2e4`, `20000.0`).
 //!
-//! * [`mod@file`]: documents that users write, in JSON or YAML
-//! * [`mod@text`]: decoding of files as people save them
-//! * [`places`]: faults in well-formed JSON, with their places
-//! * [`cause`]: the cause of a syntax error, in a person's words
+//! * [`mod@file`]: user-written documents in JSON or YAML
+//! * [`mod@text`]: character encodings of files
+//! * [`places`]: errors in well-formed JSON, with their locations
+//! * [`cause`]: user-friendly explanations of syntax errors
 
 use std::{borrow::Cow, cell::Cell, fmt};
 
@@ -24,28 +24,28 @@ pub mod text;
 /// Limits and number handling for one kind of sender.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reader {
-    /// The deepest nesting of arrays and objects.
+    /// The maximum nesting depth of arrays and objects.
     pub depth_max: usize,
-    /// The largest number of values.
+    /// The maximum number of values.
     pub values_max: usize,
     pub digits: Digits,
 }
 
-/// The decimals that are accepted. In memory a number keeps about 17 digits.
+/// Which decimals are accepted. A number in memory has about 17 digits of precision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Digits {
-    /// Decimals that lose no digit, and decimals that spell a double with up to 17 digits, as many
-    /// programs print it: `0.10000000000000001` is C's 0.1.
+    /// Decimals that lose no digits, and decimals that represent a double with up to 17 digits, as many programs
+    /// print them. For example, C prints 0.1 as `0.10000000000000001`.
     Kept,
     /// Every decimal, rounded to the nearest double.
     Nearest,
-    /// Every number. One that would lose digits is tagged, see [`decimal`].
+    /// Every number. Numbers that would lose digits are tagged (see [`decimal`]).
     Tagged,
-    /// Like `Tagged`, and neither a duplicate field nor a string that looks tagged is rejected.
+    /// Like `Tagged`, but also accepts duplicate fields and strings that look tagged.
     Lenient,
 }
 
-/// The reason why JSON was refused.
+/// The reason a JSON document was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unreadable {
     #[error("{why}, at line {line}, column {column}")]
@@ -54,18 +54,18 @@ pub enum Unreadable {
         line: usize,
         column: usize,
     },
-    #[error("at most {0} arrays and objects may stand in each other")]
+    #[error("arrays and objects are nested more than {0} levels deep")]
     TooDeep(usize),
     #[error("more than {0} values; send large data by reference")]
     TooMany(usize),
-    /// Faults in well-formed JSON. The list is never empty.
+    /// Errors in well-formed JSON. The list is never empty.
     #[error("{}", places::told(.0))]
     Faulty(Vec<Fault>),
 }
 
 impl Reader {
-    /// Limits for requests and files, which hold hundreds of steps with dozens of inputs each. A
-    /// value takes up to fifty times as much memory as it takes on the wire.
+    /// Limits for requests and files, which can contain hundreds of steps with dozens of inputs each. A value uses
+    /// up to fifty times more space in memory than on the wire.
     pub const INPUT: Self = Self {
         depth_max: 64,
         values_max: 20_000,
@@ -86,29 +86,28 @@ impl Reader {
         ..Self::LARGE_INPUT
     };
 
-    /// Limits for replies of workers, which may contain an output and a native result.
+    /// Limits for worker replies, which may contain an output and a native result.
     pub const ANSWER: Self = Self {
         depth_max: 127,
         values_max: 2 * VALUES_MAX,
         digits: Digits::Tagged,
     };
 
-    /// Limits for responses of external systems. The call has already happened, so no number and no
-    /// duplicate field is rejected: the last duplicate wins. The depth leaves room for a reply around it.
+    /// Limits for responses from external systems. The call has already happened, so all numbers and duplicate
+    /// fields are accepted, and the last duplicate wins. The depth limit leaves room for the enclosing reply.
     pub const RESULT: Self = Self {
         depth_max: 120,
         values_max: VALUES_MAX,
         digits: Digits::Lenient,
     };
 
-    /// Limits for documents that other systems write for any reader, such as tokens. Their decimals
-    /// never become inputs.
+    /// Limits for general-purpose documents from other systems, such as tokens. Their decimals never become inputs.
     pub const FOREIGN: Self = Self {
         digits: Digits::Nearest,
         ..Self::INPUT
     };
 
-    /// Reads one value in UTF-8. A leading byte-order mark is ignored.
+    /// Parses one UTF-8 encoded value. A leading byte-order mark is ignored.
     pub fn value(self, bytes: &[u8]) -> Result<Value, Unreadable> {
         let bytes = bytes.strip_prefix(text::MARK).unwrap_or(bytes);
         let seen = Seen::default();
@@ -129,7 +128,7 @@ impl Reader {
         let is_doubtful = (seen.is_twice.get() && self.digits != Digits::Lenient)
             || (seen.has_float.get() && self.digits == Digits::Kept);
         if is_doubtful {
-            // This second pass is rare: documents in good order are read only once.
+            // This second pass is rare: most valid documents are parsed only once.
             let faults = places::faults(bytes, self.digits);
             if !faults.is_empty() {
                 return Err(Unreadable::Faulty(faults));
@@ -152,13 +151,13 @@ pub fn is_exact(number: &str) -> bool {
     places::is_kept(number, Digits::Kept)
 }
 
-/// Findings collected during the parse.
+/// Observations collected during parsing.
 #[derive(Default)]
 struct Seen {
     values: Cell<usize>,
     is_twice: Cell<bool>,
     has_float: Cell<bool>,
-    /// The limit that was exceeded, which ends the parse.
+    /// The exceeded limit that aborted parsing.
     beyond: Cell<Option<Unreadable>>,
 }
 
@@ -227,7 +226,7 @@ impl<'de> Visitor<'de> for Strict<'_> {
         self.seen.has_float.set(true);
         number(value)
             .map(Value::Number)
-            .ok_or_else(|| E::custom("a number out of range"))
+            .ok_or_else(|| E::custom("number is out of range"))
     }
 
     fn visit_str<E: serde::de::Error>(self, value: &str) -> Result<Value, E> {
@@ -237,7 +236,7 @@ impl<'de> Visitor<'de> for Strict<'_> {
     fn visit_string<E: serde::de::Error>(self, value: String) -> Result<Value, E> {
         if self.reader.digits != Digits::Lenient && value.starts_with(decimal::TAG) {
             let why = format!(
-                "a string begins with the reserved prefix `{}`; send a number instead",
+                "a string starts with the reserved prefix `{}`; send a number instead",
                 decimal::TAG
             );
             return Err(E::custom(why));
@@ -267,14 +266,14 @@ impl<'de> Visitor<'de> for Strict<'_> {
     }
 }
 
-/// Turns a whole number into an integer, within the range in which every whole number is exact.
-/// Zero loses its sign.
+/// Converts a whole number to an integer if it is in the range where doubles represent every integer exactly.
+/// Negative zero becomes zero.
 fn number(value: f64) -> Option<Number> {
     const EXACT_MAX: f64 = 9_007_199_254_740_992.0;
     if value.fract() == 0.0 && value.abs() <= EXACT_MAX {
         #[expect(
             clippy::cast_possible_truncation,
-            reason = "it is whole, and no larger than 2^53"
+            reason = "the value is a whole number no larger than 2^53"
         )]
         return Some((value as i64).into());
     }

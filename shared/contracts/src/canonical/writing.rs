@@ -1,5 +1,4 @@
-//! Writes canonical JSON while a value is serialised. Building a tree of the value first made a
-//! hash take twice as long.
+//! Writes canonical JSON directly during serialization. Building a value tree first would double the hashing time.
 
 use std::{
     cmp::Ordering,
@@ -14,14 +13,14 @@ use super::{NotCanonical, Version, ecmascript};
 
 const INTEGER_MAX: i64 = 1 << 53;
 
-/// The output so far, and the current place in the document.
+/// The output so far, and the current position in the document.
 #[derive(Default)]
 pub(super) struct Writing {
     version: Version,
     pub(super) out: Vec<u8>,
-    /// The arrays and objects around the next value, outermost first.
+    /// The arrays and objects that enclose the next value, outermost first.
     within: Vec<Within>,
-    /// The members of all unfinished objects, in the order in which they were written.
+    /// The fields of all open objects, in the order they were written.
     members: Vec<Member>,
     is_in_key: bool,
     pub(super) refused: Option<NotCanonical>,
@@ -30,17 +29,17 @@ pub(super) struct Writing {
 enum Within {
     /// The index of the current item.
     Array(usize),
-    /// The index in `members` of the object's first member.
+    /// The index in `members` of the object's first field.
     Object(usize),
 }
 
-/// The place of an object's member in the output.
+/// The position of an object field in the output.
 struct Member {
     start: usize,
     /// The end of the key, including its closing quote.
     key_end: usize,
     end: usize,
-    /// True if the key is ASCII and nothing in it is escaped.
+    /// Whether the key is ASCII and contains no escapes.
     is_plain: bool,
     /// The first bytes of the key as a number, which is enough to order most keys.
     rank: u64,
@@ -80,7 +79,7 @@ impl Writing {
         Err(io::ErrorKind::InvalidData.into())
     }
 
-    /// JSON pointer to the value that is being written.
+    /// Returns the JSON pointer to the value being written.
     fn path(&self) -> String {
         let mut members = self.members.len();
         let mut places: Vec<String> = Vec::with_capacity(self.within.len());
@@ -88,7 +87,7 @@ impl Writing {
             places.push(match within {
                 Within::Array(index) => format!("/{index}"),
                 Within::Object(first) => {
-                    // The newest member is the unfinished one.
+                    // The last field is the one being written.
                     let member = members.checked_sub(1).and_then(|it| self.members.get(it));
                     members = *first;
                     let key = member.map(|member| self.unquoted(member));
@@ -105,7 +104,7 @@ impl Writing {
         self.out.get(range).unwrap_or_default()
     }
 
-    /// The key without its quotes.
+    /// Returns the key without its quotes.
     fn key(&self, member: &Member) -> &[u8] {
         self.written(member.start + 1..member.key_end - 1)
     }
@@ -132,8 +131,7 @@ impl Writing {
         }
     }
 
-    /// Sorts the members of a finished object by key. If a key appears twice, the later member
-    /// stays, as in a map.
+    /// Sorts the fields of a completed object by key. For duplicate keys, the last field wins, as in a map.
     fn arrange(&mut self, first: usize) {
         let members = self.members.get(first..).unwrap_or_default();
         if members.is_sorted_by(|a, b| self.order(a, b).is_lt()) {
@@ -195,10 +193,10 @@ impl Formatter for &mut Writing {
         self.write_f64(w, value.into())
     }
 
-    /// Numbers that are not finite never get here: `serde_json` writes them as null.
+    /// Never receives non-finite numbers, because `serde_json` writes them as null.
     fn write_f64<W: ?Sized + io::Write>(&mut self, _: &mut W, value: f64) -> io::Result<()> {
         if self.is_in_key {
-            // Other languages would spell this key differently.
+            // Other languages would format this key differently.
             return self.refuse(value.to_string());
         }
         if value.fract() != 0.0 || self.version == Version::Lossless {
@@ -208,7 +206,7 @@ impl Formatter for &mut Writing {
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_precision_loss,
-            reason = "2^53 is exact, and what is cast is no larger"
+            reason = "2^53 is exactly representable, and the cast value is no larger"
         )]
         if value.abs() <= INTEGER_MAX as f64 {
             self.integer(value as i64)
@@ -217,7 +215,7 @@ impl Formatter for &mut Writing {
         }
     }
 
-    /// Digits of numbers that fit no type. `serde_json` produces them if it is built with arbitrary
+    /// Rejects numbers that no numeric type can represent. `serde_json` produces them when built with arbitrary
     /// precision.
     fn write_number_str<W: ?Sized + io::Write>(
         &mut self,
@@ -227,9 +225,9 @@ impl Formatter for &mut Writing {
         self.refuse(digits.to_owned())
     }
 
-    /// Raw JSON is refused, because its bytes need not be canonical.
+    /// Rejects raw JSON, because it may not be canonical.
     fn write_raw_fragment<W: ?Sized + io::Write>(&mut self, _: &mut W, _: &str) -> io::Result<()> {
-        self.refuse("JSON that is not read".to_owned())
+        self.refuse("raw JSON".to_owned())
     }
 
     fn begin_string<W: ?Sized + io::Write>(&mut self, _: &mut W) -> io::Result<()> {
@@ -254,7 +252,7 @@ impl Formatter for &mut Writing {
         Ok(())
     }
 
-    /// `serde_json` escapes exactly what RFC 8785 asks for, in the same spelling.
+    /// Delegates to `serde_json`, whose escaping matches RFC 8785 exactly.
     fn write_char_escape<W: ?Sized + io::Write>(
         &mut self,
         _: &mut W,

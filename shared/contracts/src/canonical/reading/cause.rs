@@ -1,11 +1,11 @@
-//! Explains syntax errors in the words of the person who wrote the text. A parser reports what it
-//! expected, and so never mentions a comment or a Markdown fence.
+//! Explains JSON syntax errors in terms of what the user wrote. A parser reports only what it expected, so it never
+//! identifies a comment or a Markdown code fence.
 
 use super::{Unreadable, text};
 
 const FENCE: &str = "```";
 
-/// The cause of an error, found at the place where the parser stopped.
+/// Determines the cause of a syntax error from the text at the position where the parser stopped.
 pub(super) fn of(json: &[u8], error: &serde_json::Error) -> Unreadable {
     let (line, column) = (error.line(), error.column());
     let why = well_known(json, line, column).map_or_else(|| without_place(error), str::to_owned);
@@ -20,10 +20,10 @@ fn without_place(error: &serde_json::Error) -> String {
 
 fn well_known(json: &[u8], line: usize, column: usize) -> Option<&'static str> {
     if text::is_marked(json) || text::is_unmarked(json) {
-        return Some("it is in UTF-16; send UTF-8");
+        return Some("the document is encoded in UTF-16; send UTF-8");
     }
     if json.trim_ascii().is_empty() {
-        return Some("it is empty");
+        return Some("the document is empty");
     }
     let here = json
         .split(|byte| *byte == b'\n')
@@ -37,26 +37,26 @@ fn well_known(json: &[u8], line: usize, column: usize) -> Option<&'static str> {
 fn at(rest: &[u8]) -> Option<&'static str> {
     let begins = |with: &str| rest.starts_with(with.as_bytes());
     if begins(FENCE) {
-        Some("a Markdown fence is no JSON; leave out the lines that begin with ```")
+        Some("a Markdown code fence is not valid JSON; remove the lines that start with ```")
     } else if begins("//") || begins("/*") || begins("#") {
-        Some("JSON has no comments; leave this one out")
+        Some("JSON does not allow comments; remove the comment")
     } else if ["'", "“", "”", "„", "‘", "’"].into_iter().any(begins) {
-        Some("texts and names stand in straight double quotes")
+        Some("strings and field names must be enclosed in straight double quotes")
     } else if ["NaN", "Infinity", "-Infinity"].into_iter().any(begins) {
-        Some("JSON has no such number; write `null` or a string")
+        Some("JSON does not support NaN or Infinity; use `null` or a string")
     } else if ["True", "False", "None", "undefined"]
         .into_iter()
         .any(begins)
     {
-        Some("write `true`, `false` or `null`")
+        Some("invalid literal; use `true`, `false` or `null`")
     } else {
         None
     }
 }
 
-const YAML: &str = "this looks like YAML; write it as JSON";
+const YAML: &str = "the document appears to be YAML; convert it to JSON";
 
-/// True if the first meaningful line is a member or an item in YAML syntax.
+/// Returns whether the first significant line is a YAML field or list item.
 fn is_yaml(json: &[u8]) -> bool {
     let mut lines = json.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
     let first = lines.find(|line| !line.is_empty() && !line.starts_with(b"#"));

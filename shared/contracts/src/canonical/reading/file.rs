@@ -1,4 +1,4 @@
-//! Documents that users write: JSON or YAML, in any encoding that [`super::text`] accepts.
+//! User-written documents: JSON or YAML, in any encoding that [`super::text`] accepts.
 
 use std::path::Path;
 
@@ -11,7 +11,8 @@ use super::{is_exact, text};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Document {
     pub json: String,
-    /// True if it was converted from YAML. Line numbers in `json` then mean nothing to the user.
+    /// Whether the document was converted from YAML. If so, line numbers in `json` do not correspond to the user's
+    /// file.
     pub is_converted: bool,
 }
 
@@ -23,7 +24,7 @@ pub enum InvalidDocument {
     Yaml(String),
 }
 
-/// Reads a file. The error of an invalid one has the kind [`std::io::ErrorKind::InvalidData`].
+/// Reads a file. An invalid document produces an error of kind [`std::io::ErrorKind::InvalidData`].
 pub fn read(path: &Path) -> std::io::Result<Document> {
     let document = decode(&std::fs::read(path)?, path);
     document.map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))
@@ -60,7 +61,7 @@ fn from_yaml(text: &str) -> Result<Value, String> {
     yaml.apply_merge().map_err(|error| error.to_string())?;
     let mut floats = Vec::new();
     let value = to_json(yaml, &mut floats)?;
-    // The parser has rounded these already, so their digits are looked up in the text.
+    // The parser has already rounded these numbers, so look up their original digits in the text.
     let words = text.split(|c: char| !(c.is_ascii_alphanumeric() || ".+-".contains(c)));
     let mut rounded = words.filter(|word| {
         let number = word.parse::<f64>().ok().filter(|_| word.len() > 15);
@@ -68,7 +69,7 @@ fn from_yaml(text: &str) -> Result<Value, String> {
     });
     match rounded.next() {
         Some(number) => Err(format!(
-            "{number} would be rounded: write the document in JSON"
+            "{number} would lose precision in YAML: write the document in JSON"
         )),
         None => Ok(value),
     }

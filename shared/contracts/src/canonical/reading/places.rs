@@ -1,32 +1,32 @@
-//! Faults in well-formed JSON, with their places. Finding them takes a second pass over the text,
-//! because a parsed value has neither its lines nor its digits.
+//! Errors in well-formed JSON, with their locations. Finding them requires a second pass over the text, because a
+//! parsed value retains neither line numbers nor the original digits.
 
 use std::{collections::BTreeMap, fmt};
 
 use super::Digits;
 use crate::{canonical::ecmascript, plan::Finding};
 
-/// The most faults that are reported: more than anyone corrects before trying again.
+/// The maximum number of errors reported. Users are unlikely to fix more than this before retrying.
 const FAULTS_MAX: usize = 100;
 
-/// The longest quotation of a number. The number itself may have any length.
+/// The maximum length of a number quoted in a message. The number itself may have any length.
 const QUOTED_CHARS_MAX: usize = 40;
 
-/// The number of digits that is enough to tell any two doubles apart.
+/// The number of digits needed to distinguish any two doubles.
 const DIGITS_MAX: usize = 17;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     /// JSON pointer.
     pub path: String,
-    /// Counts from 1.
+    /// The line number, starting at 1.
     pub line: usize,
     pub kind: Kind,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Kind {
-    /// A member that appears twice. Parsers differ in which of the two they take.
+    /// A duplicate field. Parsers differ in which occurrence they use.
     Twice { first_line: usize },
     /// A number that would change when it is parsed.
     NotExact { number: String },
@@ -46,18 +46,15 @@ impl fmt::Display for Fault {
         let line = self.line;
         match &self.kind {
             Kind::Twice { first_line } if *first_line == line => {
-                write!(
-                    f,
-                    "this member stands twice in line {line}; leave one of the two"
-                )
+                write!(f, "duplicate field on line {line}; remove one occurrence")
             }
             Kind::Twice { first_line } => write!(
                 f,
-                "this member stands twice, in lines {first_line} and {line}; leave one of the two"
+                "duplicate field on lines {first_line} and {line}; remove one occurrence"
             ),
             Kind::NotExact { number } => write!(
                 f,
-                "{number} in line {line} has more digits than a number keeps; send it as a string"
+                "{number} on line {line} has too many digits to be represented exactly; send it as a string"
             ),
         }
     }
@@ -73,7 +70,7 @@ impl From<&Fault> for Finding {
     }
 }
 
-/// Lists the faults in one text, one per line.
+/// Formats the errors as a string, one per line.
 pub(super) fn told(faults: &[Fault]) -> String {
     let each = faults
         .iter()
@@ -81,7 +78,7 @@ pub(super) fn told(faults: &[Fault]) -> String {
     each.collect::<Vec<_>>().join("\n")
 }
 
-/// The faults of a text that is valid JSON.
+/// Returns the errors in a syntactically valid JSON document.
 pub(super) fn faults(json: &[u8], digits: Digits) -> Vec<Fault> {
     let mut faults = Vec::new();
     let mut walk = Walk::new(json);
@@ -104,7 +101,7 @@ pub(super) fn faults(json: &[u8], digits: Digits) -> Vec<Fault> {
     faults
 }
 
-/// The numbers in JSON, each with its offset.
+/// Returns the numbers in a JSON document, each with its offset.
 pub(in crate::canonical) fn numbers(json: &[u8]) -> impl Iterator<Item = (usize, &str)> {
     let mut walk = Walk::new(json);
     std::iter::from_fn(move || {
@@ -120,8 +117,7 @@ pub(in crate::canonical) fn numbers(json: &[u8]) -> impl Iterator<Item = (usize,
     })
 }
 
-/// The line of the value at a JSON pointer. If there is no such value, the line of the nearest
-/// value around its place.
+/// Returns the line of the value at a JSON pointer, or of its nearest ancestor if the value does not exist.
 pub fn line(json: &str, pointer: &str) -> usize {
     let mut nearest = (0, 1);
     let mut walk = Walk::new(json.as_bytes());
@@ -144,14 +140,14 @@ struct Found<'a> {
 
 enum What<'a> {
     Number(&'a str),
-    /// A member whose name already appeared in the same object.
+    /// A field whose name already appeared in the same object.
     Again {
         first_line: usize,
     },
     Other,
 }
 
-/// Walks through JSON that is known to be well-formed, and therefore checks nothing.
+/// A scanner for JSON that is known to be well-formed. It performs no validation.
 struct Walk<'a> {
     json: &'a [u8],
     at: usize,
@@ -169,7 +165,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// The next byte that is not white space.
+    /// Returns the next non-whitespace byte.
     fn ahead(&mut self) -> Option<u8> {
         loop {
             let byte = *self.json.get(self.at)?;
@@ -182,7 +178,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Takes the bytes that satisfy `is_part`, from the current place on.
+    /// Consumes bytes from the current position while they satisfy `is_part`.
     fn take(&mut self, is_part: impl Fn(u8) -> bool) -> &'a str {
         let rest = self.json.get(self.at..).unwrap_or_default();
         let length = rest.iter().take_while(|byte| is_part(**byte)).count();
@@ -195,7 +191,7 @@ impl<'a> Walk<'a> {
         self.take(|byte| matches!(byte, b'-' | b'+' | b'.' | b'e' | b'E' | b'0'..=b'9'))
     }
 
-    /// Takes a string, with its quotes.
+    /// Consumes a string, including its quotes.
     fn quoted(&mut self) -> &'a [u8] {
         let start = self.at;
         self.at += 1;
@@ -277,14 +273,14 @@ impl<'a> Walk<'a> {
                         if let Some(first_line) = first {
                             walk.tell(What::Again { first_line }, told);
                         }
-                        // The colon.
+                        // Skip the colon.
                         walk.ahead();
                         walk.at += 1;
                         walk.value(told);
                     });
                     lines.entry(name).or_insert(line);
                 }
-                // A comma.
+                // Skip a comma.
                 _ => self.at += 1,
             }
         }
@@ -307,7 +303,7 @@ fn quoted(number: &str) -> String {
     }
 }
 
-/// True if a number survives parsing unchanged. All 64-bit integers do.
+/// Returns whether a number survives parsing unchanged. All 64-bit integers do.
 pub(super) fn is_kept(text: &str, digits: Digits) -> bool {
     if digits != Digits::Kept || text.parse::<i64>().is_ok() || text.parse::<u64>().is_ok() {
         return true;
@@ -319,29 +315,29 @@ pub(super) fn is_kept(text: &str, digits: Digits) -> bool {
         return false;
     };
     let is_written = |again: &str| Decimal::of(again).as_ref() == Some(&written);
-    // Languages differ in which of two equally short and close spellings they print.
+    // Languages differ in which of two equally short and equally close representations they print.
     let is_shortest = || is_written(&ecmascript(read)) || is_written(&format!("{read:e}"));
     let count = written.digits.len();
     let is_spelt = || is_written(&format!("{read:.*e}", count.saturating_sub(1)));
     is_shortest() || (count <= DIGITS_MAX && is_spelt())
 }
 
-/// The value of a number without its sign, independent of its spelling.
+/// The absolute value of a number, independent of its notation.
 #[derive(PartialEq, Eq)]
 pub(in crate::canonical) struct Decimal {
-    /// Significant digits, without zeros at either end. Empty for zero.
+    /// Significant digits, without leading or trailing zeros. Empty for zero.
     digits: String,
     /// The power of ten of the last digit.
     exponent: i64,
 }
 
 impl Decimal {
-    /// The number of significant digits.
+    /// Returns the number of significant digits.
     pub(in crate::canonical) const fn count(&self) -> usize {
         self.digits.len()
     }
 
-    /// A key that orders numbers by their absolute value.
+    /// Returns a key that orders numbers by absolute value.
     pub(in crate::canonical) fn magnitude(&self) -> (bool, i64, &str) {
         let count = i64::try_from(self.count()).unwrap_or(i64::MAX);
         (count > 0, self.exponent.saturating_add(count), &self.digits)

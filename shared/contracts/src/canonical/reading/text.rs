@@ -1,5 +1,5 @@
-//! Decodes files as people save them: in UTF-8 with or without a byte-order mark, or in UTF-16 with
-//! one, as Windows writes it. The encoding is never guessed.
+//! Decodes text files: UTF-8 with or without a byte-order mark, or UTF-16 with one, as written by Windows. The
+//! encoding is never guessed.
 
 use std::borrow::Cow;
 
@@ -10,18 +10,18 @@ pub const MARK: &[u8] = &[0xEF, 0xBB, 0xBF];
 const MARK_LE: &[u8] = &[0xFF, 0xFE];
 const MARK_BE: &[u8] = &[0xFE, 0xFF];
 
-/// The reason why bytes are not text.
+/// The reason a file cannot be decoded as text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotText {
-    #[error("line {line} is not in UTF-8; save the file in that encoding")]
+    #[error("line {line} is not valid UTF-8; save the file as UTF-8")]
     NotUtf8 { line: usize },
-    #[error("it is in UTF-16 without a byte-order mark; save it in UTF-8")]
+    #[error("the file is UTF-16 without a byte-order mark; save it as UTF-8")]
     Unmarked,
-    #[error("it begins as UTF-16 and does not go on so; save it in UTF-8")]
+    #[error("the file has a UTF-16 byte-order mark but is not valid UTF-16; save it as UTF-8")]
     NotUtf16,
 }
 
-/// The text of a file, without its byte-order mark.
+/// Returns the text of a file, without its byte-order mark.
 pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
     if let Some(units) = bytes.strip_prefix(MARK_LE) {
         return utf16(units, u16::from_le_bytes).map(Cow::Owned);
@@ -41,12 +41,12 @@ pub fn decoded(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
     })
 }
 
-/// True if one of the first two bytes is zero, as in ASCII text that is encoded in UTF-16.
+/// Returns whether exactly one of the first two bytes is zero, as in ASCII text encoded as UTF-16.
 pub(super) fn is_unmarked(bytes: &[u8]) -> bool {
     matches!(bytes, [0, low, ..] | [low, 0, ..] if *low != 0)
 }
 
-/// True if the bytes begin with a UTF-16 byte-order mark.
+/// Returns whether the bytes start with a UTF-16 byte-order mark.
 pub(super) fn is_marked(bytes: &[u8]) -> bool {
     bytes.starts_with(MARK_LE) || bytes.starts_with(MARK_BE)
 }
@@ -56,8 +56,7 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
     let units = pairs.iter().map(|pair| unit(*pair));
     let text: Result<String, _> = char::decode_utf16(units).collect();
     match text {
-        // A leading zero character means UTF-32, whose byte-order mark begins with the same two
-        // bytes.
+        // A leading NUL character indicates UTF-32, whose byte-order mark starts with the same two bytes.
         Ok(text) if rest.is_empty() && !text.starts_with('\0') => Ok(text),
         Ok(_) | Err(_) => Err(NotText::NotUtf16),
     }
