@@ -1,12 +1,12 @@
-//! The HTTP side of intake and projector: authentication, request bodies and refusals.
+//! The HTTP layer of intake and projector: authentication, request bodies and error responses.
 //!
-//! * [`door`]: credentials, and limits for each caller
-//! * [`body`]: JSON bodies that can be read in only one way
-//! * [`input`]: inputs of operations, with all their faults reported at once
-//! * [`refusal`]: details of the request in a refusal
-//! * [`published`]: descriptions of the API, for anyone
-//! * [`seen`]: metrics and traces of each request
-//! * [`server`], [`tls`]: connections, their limits, and encryption
+//! * [`door`]: authentication and per-caller limits
+//! * [`body`]: strict, unambiguous parsing of JSON bodies
+//! * [`input`]: operation inputs, with all validation errors reported at once
+//! * [`refusal`]: request details in error responses
+//! * [`published`]: public API descriptions
+//! * [`seen`]: per-request metrics and traces
+//! * [`server`], [`tls`]: connections, connection limits and TLS
 
 pub mod body;
 pub mod door;
@@ -34,21 +34,21 @@ use contracts::{
 
 use crate::principals::Unauthenticated;
 
-/// The path under which operations are served.
+/// The path prefix for operations.
 pub use contracts::registry::routing::PREFIX;
 
-/// A request that was not carried out, as a response: `application/problem+json`.
+/// An `application/problem+json` response to a request that was not performed.
 #[derive(Debug)]
 pub struct Refused {
     problem: Box<Problem>,
     retry_after: Option<Duration>,
     allow: Option<&'static str>,
-    /// The reason why a credential is invalid. Absent if there was no credential.
+    /// Why the credential is invalid. `None` if the request had no credential.
     invalid_token: Option<String>,
 }
 
 impl Refused {
-    /// Tells the caller how long to wait.
+    /// Sets how long the caller should wait before retrying.
     #[must_use]
     pub fn retry_after(self, wait: Duration) -> Self {
         Self {
@@ -62,7 +62,7 @@ impl Refused {
             allow: Some(allow),
             ..Problem::new(
                 Code::MethodNotAllowed,
-                format!("use one of the methods {allow}"),
+                format!("method not allowed: use {allow}"),
             )
             .into()
         }
@@ -72,7 +72,7 @@ impl Refused {
         &self.problem
     }
 
-    /// Changes the problem and keeps the rest of the answer.
+    /// Transforms the problem and leaves the rest of the response unchanged.
     #[must_use]
     pub fn map(self, change: impl FnOnce(Problem) -> Problem) -> Self {
         Self {
@@ -122,7 +122,7 @@ impl IntoResponse for Refused {
             StatusCode::from_u16(self.problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let unauthenticated = self.problem.code == Code::Unauthenticated;
         let mut response = (status, Json(&self.problem)).into_response();
-        // The middleware that knows the request completes the problem: see `refusal`.
+        // Middleware adds the request details to the problem. See `refusal`.
         response.extensions_mut().insert(*self.problem);
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE));
@@ -131,7 +131,7 @@ impl IntoResponse for Refused {
             headers.insert(WWW_AUTHENTICATE, challenge(self.invalid_token.as_deref()));
         }
         if let Some(wait) = self.retry_after {
-            // Whole seconds, rounded up, so that no caller returns too early.
+            // Round up to whole seconds so that callers never retry too early.
             let seconds = wait.as_millis().div_ceil(1000).max(1);
             headers.insert(
                 RETRY_AFTER,
@@ -145,7 +145,7 @@ impl IntoResponse for Refused {
     }
 }
 
-/// The `WWW-Authenticate` header of RFC 6750, section 3.
+/// Builds the `WWW-Authenticate` header defined in RFC 6750, section 3.
 fn challenge(invalid_token: Option<&str>) -> HeaderValue {
     let plain = HeaderValue::from_static("Bearer");
     let Some(reason) = invalid_token else {
@@ -157,21 +157,21 @@ fn challenge(invalid_token: Option<&str>) -> HeaderValue {
     HeaderValue::try_from(text).unwrap_or(plain)
 }
 
-/// The operation that a path names.
+/// Resolves a path to its operation.
 pub fn operation(method: &Method, path: &str) -> Result<OperationName, Refused> {
     let name = path.strip_prefix(PREFIX).unwrap_or_default();
     routing::operation(name).ok_or_else(|| nothing_at(method, path))
 }
 
-/// The handler for paths without a route.
-#[expect(clippy::unused_async, reason = "the signature of a handler")]
+/// Handles paths that match no route.
+#[expect(clippy::unused_async, reason = "handlers must be async")]
 pub async fn fallback(method: Method, uri: Uri) -> Refused {
-    tracing::debug!(%method, path = uri.path(), "no such path");
+    tracing::debug!(%method, path = uri.path(), "no route for path");
     nothing_at(&method, uri.path())
 }
 
-/// Explains why no route fits. Behind a shared address, requests are routed to a service by their
-/// method, so a wrong method may lead to the service that does not carry out the operation.
+/// Builds the error for a request that matches no route. Behind a shared address, requests are routed to services
+/// by method, so a request with the wrong method may reach a service that does not implement the operation.
 fn nothing_at(method: &Method, path: &str) -> Refused {
     let other = routing::resource(path).map(Resource::method);
     if let Some(other) = other.filter(|other| method != *other) {
@@ -180,19 +180,19 @@ fn nothing_at(method: &Method, path: &str) -> Refused {
     let shown: String = path.chars().take(100).collect();
     Problem::new(
         Code::NotFound,
-        format!("nothing is served here at `{shown}`: operations are at `{PREFIX}<operation>`"),
+        format!("this service has no endpoint at `{shown}`: operations are served at `{PREFIX}<operation>`"),
     )
     .into()
 }
 
-/// A header that may occur only once.
+/// Returns the value of a header if it occurs exactly once.
 pub fn single<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue> {
     let mut values = headers.get_all(name).iter();
     let first = values.next()?;
     values.next().is_none().then_some(first)
 }
 
-/// The caller's `traceparent`, if it is well-formed.
+/// Returns the caller's `traceparent` if it is well-formed.
 pub fn traceparent(headers: &HeaderMap) -> Option<&str> {
     let text = single(headers, "traceparent")?.to_str().ok()?;
     telemetry::trace::is_well_formed(text).then_some(text)

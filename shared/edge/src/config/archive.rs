@@ -1,4 +1,4 @@
-//! The part of the log that stays live, and the credential for archiving the rest.
+//! The live window of the log, and the credential for archiving older events.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::{Config, ConfigError, Secret, names, parsed, secret_file};
 /// The broker user for archiving.
 pub const USER: &str = "archiver";
 
-/// The archive's settings. Without a password, this process archives nothing.
+/// The archive settings. Archiving is disabled in this process if there is no password.
 #[derive(Debug, Clone)]
 pub struct Archive {
     pub password: Option<Secret>,
@@ -30,12 +30,12 @@ impl Archive {
         let usual = LiveWindow::USUAL;
         let events = parsed(
             names::LIVE_EVENTS,
-            "use a number of events from 1 on",
+            "use a number of events, at least 1",
             |text| text.parse().ok().filter(|events| *events > 0),
         )?;
         let age = parsed(
             names::LIVE_AGE,
-            "use a time such as `90m`, `1h` or `2d`, from `10m` on",
+            "use a duration such as `90m`, `1h` or `2d`, at least `10m`",
             |text| {
                 let age = time(text)?;
                 LiveWindow::try_new(usual.events(), age).ok().map(|_| age)
@@ -45,14 +45,14 @@ impl Archive {
         let live = LiveWindow::try_new(events, age.unwrap_or(usual.age()));
         Ok(Self {
             password: secret_file(names::ARCHIVER_PASSWORD_FILE)?,
-            // Each value was checked above together with a usual one, so the two are also valid together.
+            // Each value was validated above against the other's default, so the combination is also valid.
             live: live.unwrap_or(usual),
         })
     }
 }
 
 impl Config {
-    /// The options for the projector's connection as the archiver, if it has the credential.
+    /// Returns the options for the projector's archiver connection, if the credential is configured.
     pub fn archiver_options(&self) -> Option<(ConnectOptions, LiveWindow)> {
         let Archive { password, live } = &self.archive;
         let password = password.as_ref()?;
@@ -64,7 +64,7 @@ impl Config {
     }
 }
 
-/// Parses a number and its unit: `s`, `m`, `h` or `d`.
+/// Parses a duration: a number followed by `s`, `m`, `h` or `d`.
 pub(super) fn time(text: &str) -> Option<Duration> {
     let unit = text.chars().next_back()?;
     let number: u64 = text.strip_suffix(unit)?.parse().ok()?;

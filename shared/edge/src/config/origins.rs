@@ -1,4 +1,4 @@
-//! The origins whose pages may call the API from a browser, such as dashboards.
+//! CORS settings: the origins, such as dashboards, that may call the API from a browser.
 
 use axum::http::{
     HeaderName, HeaderValue, Method, Uri,
@@ -11,10 +11,10 @@ use tower_http::cors::CorsLayer;
 
 use super::{ConfigError, names, parsed};
 
-/// The time for which browsers remember what they may send.
+/// How long browsers cache a preflight response.
 const REMEMBERED_FOR: Duration = Duration::from_hours(1);
 
-/// The headers that pages may send, besides those that every page may.
+/// The allowed request headers, in addition to the CORS-safelisted ones.
 const SENT: [HeaderName; 7] = [
     AUTHORIZATION,
     CONTENT_TYPE,
@@ -25,16 +25,17 @@ const SENT: [HeaderName; 7] = [
     HeaderName::from_static("tracestate"),
 ];
 
-/// The headers of answers that pages may read.
+/// The response headers exposed to cross-origin pages.
 const READ: [HeaderName; 4] = [ETAG, LOCATION, RETRY_AFTER, WWW_AUTHENTICATE];
 
-/// A list of origins. There is no wildcard, and it is empty by default.
+/// The allowed origins. Empty by default. Wildcards are not supported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Origins(Vec<HeaderValue>);
 
 impl Origins {
     pub fn from_env() -> Result<Self, ConfigError> {
-        let expected = "use origins such as `https://dashboard.example.com`, separated by commas";
+        let expected =
+            "use a comma-separated list of origins such as `https://dashboard.example.com`";
         Ok(parsed(names::ALLOWED_ORIGINS, expected, Self::parse)?.unwrap_or_default())
     }
 
@@ -43,8 +44,8 @@ impl Origins {
         origins.collect::<Option<_>>().map(Self)
     }
 
-    /// Lets the pages of these origins call with a token. A browser sends them no cookie along, so the
-    /// session of somebody who uses the console is never theirs to use.
+    /// Returns a CORS layer that lets these origins call the API with a token. Browsers do not send cookies with
+    /// these requests, so the origins can never use a console user's session.
     pub fn layer(&self) -> Option<CorsLayer> {
         (!self.0.is_empty()).then(|| {
             CorsLayer::new()
@@ -57,7 +58,7 @@ impl Origins {
     }
 }
 
-/// An origin as browsers send it: a scheme, a host, and a port if it is not the usual one.
+/// Parses an origin in the form that browsers send: scheme, host and, unless it is the default, port.
 fn origin_of(text: &str) -> Option<HeaderValue> {
     let uri: Uri = text.parse().ok()?;
     let (scheme, authority) = (uri.scheme_str()?, uri.authority()?);

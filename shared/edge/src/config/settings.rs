@@ -8,7 +8,7 @@ use super::names;
 /// An environment variable that a service reads.
 pub struct Setting {
     pub name: &'static str,
-    /// The services that read it. Empty means all of them.
+    /// The services that read the variable. Empty means all services.
     services: &'static [Service],
     pub text: &'static str,
 }
@@ -31,7 +31,7 @@ const fn some(services: &'static [Service], name: &'static str, text: &'static s
     }
 }
 
-/// The services that answer callers.
+/// The services that serve API requests.
 const ASKED: &[Service] = &[Service::Intake, Service::Projector];
 const PROJECTOR: &[Service] = &[Service::Projector];
 const NOTIFIER: &[Service] = &[Service::Notifier];
@@ -40,138 +40,139 @@ const INTAKE: &[Service] = &[Service::Intake];
 pub const ALL: &[Setting] = &[
     all(
         names::NATS_URL,
-        "Addresses of the broker, separated by commas [nats://127.0.0.1:4222]",
+        "Comma-separated broker URLs [nats://127.0.0.1:4222]",
     ),
-    all(names::NATS_USER, "The broker's user"),
+    all(names::NATS_USER, "Broker user name"),
     all(
         names::NATS_PASSWORD_FILE,
-        "A file with that user's password, or its NATS JWT credentials (`.creds`)",
+        "File containing the broker user's password or NATS JWT credentials (`.creds`)",
     ),
     all(
         names::NATS_CA_FILE,
-        "Authorities (PEM) that vouch for the broker [those of the machine]",
+        "CA certificates (PEM) used to verify the broker [system trust store]",
     ),
     all(
         names::NATS_CERT_FILE,
-        "A certificate (PEM) that the broker asks for",
+        "Client certificate (PEM) to present to the broker",
     ),
-    all(names::NATS_KEY_FILE, "The key of that certificate"),
+    all(
+        names::NATS_KEY_FILE,
+        "Private key of the client certificate",
+    ),
     some(
         ASKED,
         names::NATS_API,
-        "`on` where operations are served over NATS too [off]",
+        "Set to `on` to also serve operations over NATS [off]",
     ),
     all(
         names::STREAMS,
-        "The number of streams that the log was installed with [1]",
+        "Number of streams that the log was installed with [1]",
     ),
     all(
         names::DURABILITY,
-        "`disk` where every server of the broker has `sync_interval: always` [process]",
+        "Set to `disk` if every broker server has `sync_interval: always` [process]",
     ),
     all(
         names::ACK_WAIT_MS,
-        "Milliseconds after which another process takes over a message [15000]",
+        "Milliseconds before an unacknowledged message is redelivered to another process [15000]",
     ),
     all(
         names::LISTEN,
-        "The address of health, numbers and the API [127.0.0.1, on a free port]",
+        "Listen address for health checks, metrics and the API [127.0.0.1, on a free port]",
     ),
     all(
         names::ADDRESS_FILE,
-        "A file that gets the address, once it answers",
+        "File to write the address to once the service is listening",
     ),
     all(
         names::TLS_CERT_FILE,
-        "A certificate with its chain (PEM): with it, HTTPS alone is served",
+        "Server certificate chain (PEM); if set, only HTTPS is served",
     ),
-    all(names::TLS_KEY_FILE, "The key of that certificate"),
+    all(names::TLS_KEY_FILE, "Private key of the server certificate"),
     all(
         names::TLS_CLIENT_CA_FILE,
-        "Authorities (PEM) of the certificates that callers must show",
+        "CA certificates (PEM) used to require and verify client certificates",
     ),
     some(
         ASKED,
         names::PLAINTEXT,
-        "`allow` where something else encrypts what comes from other machines",
+        "Set to `allow` if traffic from other hosts is encrypted elsewhere, such as by a proxy",
     ),
     some(
         ASKED,
         names::STOP_AFTER,
-        "Time for load balancers to turn away after SIGTERM, such as `5s` [5s; 0s on the loopback]",
+        "Time to keep serving after SIGTERM while load balancers drain, such as `5s` [5s; 0s on loopback]",
     ),
     some(
         ASKED,
         names::PRINCIPALS_FILE,
-        "A file of principals, as `controlplane user` writes it",
+        "Principals file, as written by `controlplane user`",
     ),
     some(
         ASKED,
         names::IDENTITY_PROVIDERS_FILE,
-        "A file of identity providers whose tokens are good too",
+        "File listing identity providers whose tokens are also accepted",
     ),
     some(
         ASKED,
         names::SESSION_KEY_FILE,
-        "A file with the key that seals sessions of browsers, the same for intake and projector",
+        "File containing the browser session key; must be the same for intake and projector",
     ),
     some(
         ASKED,
         names::ALLOWED_ORIGINS,
-        "Origins whose pages may call the API with a token, such as `https://dashboard.example.com` [none]",
+        "Origins allowed to call the API from a browser with a token, such as \
+         `https://dashboard.example.com` [none]",
     ),
     some(
         INTAKE,
         names::WAITING_MAX,
-        "Executions that may wait for their beginning before more are refused [10000]",
+        "Maximum number of executions queued to start before new ones are rejected [10000]",
     ),
     some(
         PROJECTOR,
         names::DATABASE_URL,
-        "The read model, such as `sqlite:///var/lib/control-plane/read-model.db`",
+        "Read model URL, such as `sqlite:///var/lib/control-plane/read-model.db`",
     ),
     some(
         PROJECTOR,
         names::ARCHIVER_PASSWORD_FILE,
-        "A file that holds the password of the broker user `archiver`: with it, the log is archived",
+        "File containing the password of the broker user `archiver`; enables log archiving",
     ),
     some(
         PROJECTOR,
         names::LIVE_EVENTS,
-        "The newest events of a stream that are not archived [100000]",
+        "Number of most recent events per stream that are not archived [100000]",
     ),
     some(
         PROJECTOR,
         names::LIVE_AGE,
-        "The age from which events may be archived, such as `90m` [1h]",
+        "Minimum age of an event before it can be archived, such as `90m` [1h]",
     ),
     some(
         PROJECTOR,
         names::CHECKPOINT_KEY_FILE,
-        "An Ed25519 key (PEM) that signs checkpoints of the log",
+        "Ed25519 key (PEM) used to sign log checkpoints",
     ),
     some(
         PROJECTOR,
         names::CHECKPOINT_NAME,
-        "The name that checkpoints are signed under [control-plane]",
+        "Signer name used in checkpoints [control-plane]",
     ),
     some(
         NOTIFIER,
         names::NOTICES_FILE,
-        "A file of destinations for notices: whom the notifier can tell anything",
+        "File listing the destinations that notifications can be sent to",
     ),
     some(
         NOTIFIER,
         names::CONSOLE_URL,
-        "Where people reach the console, such as `https://control-plane.example.com`",
+        "Public URL of the console, such as `https://control-plane.example.com`",
     ),
-    all(
-        names::LOG,
-        "What is logged, as a level or a filter of `tracing` [info]",
-    ),
-    all(names::LOG_FORMAT, "`text` or `json` [text]"),
+    all(names::LOG, "Log level or `tracing` filter [info]"),
+    all(names::LOG_FORMAT, "Log format: `text` or `json` [text]"),
     all(
         traces::names::ENDPOINT,
-        "A collector of OpenTelemetry that gets the traces, and its other variables",
+        "OpenTelemetry collector to export traces to; related OpenTelemetry variables also apply",
     ),
 ];

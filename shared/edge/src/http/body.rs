@@ -1,5 +1,5 @@
-//! Request bodies: JSON objects of limited size and depth. They are read by the same rules at every
-//! entrance, because the input that is judged must be the input that is run.
+//! Request bodies: JSON objects of limited size and depth. Every endpoint parses them by the same rules, because
+//! the input that policy evaluates must be the input that is executed.
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,28 +25,28 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::input::{finding, invalid};
 
-/// The maximum size of a body, unless it carries a manifest, or the inputs or the output of a step.
+/// The maximum size of a body that does not contain a manifest, step inputs or step output.
 pub const BYTES_MAX: usize = 1024 * 1024;
 
-/// The maximum size of a body from someone who is not known yet. The longest token fits in.
+/// The maximum size of a body from an unauthenticated caller. Large enough for the longest token.
 const BYTES_OF_STRANGER_MAX: usize = 64 * 1024;
 
-/// The maximum nesting of arrays and objects.
+/// The maximum nesting depth of arrays and objects.
 pub const DEPTH_MAX: usize = Reader::INPUT.depth_max;
 
 /// The maximum number of values in a body.
 pub const VALUES_MAX: usize = Reader::INPUT.values_max;
 
-/// The maximum time for a body to arrive. Until then it takes one of the places for concurrent requests.
+/// The timeout for receiving a body. The request occupies a concurrency slot in the meantime.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(10);
 
-/// The slowest accepted transfer of the part of a body beyond [`BYTES_MAX`].
+/// The minimum transfer rate for the part of a body beyond [`BYTES_MAX`].
 const BYTES_PER_SECOND_MIN: usize = 256 * 1024;
 
-/// The media type of the operations' inputs.
+/// The media type of operation inputs.
 pub const JSON: &str = "application/json";
 
-/// Reads JSON from a request whose media type is one of `kinds`, and returns that type too.
+/// Reads JSON from a request whose media type is one of `kinds`. Also returns the matched type.
 pub(super) async fn json(
     headers: &HeaderMap,
     body: Body,
@@ -57,8 +57,8 @@ pub(super) async fn json(
     Ok((kind, read(Reader::INPUT, &bytes)?))
 }
 
-/// Reads JSON that may exceed the ordinary limits. If it does, or its length is unknown, it first waits
-/// for one of the `slots`, and returns it.
+/// Reads JSON that may exceed the normal limits. If it does, or if its length is unknown, first acquires one of
+/// `slots` and returns the permit with the value.
 pub(super) async fn large_json(
     headers: &HeaderMap,
     body: Body,
@@ -87,7 +87,7 @@ pub(super) async fn large_json(
     Ok((read(reader, &bytes)?, slot))
 }
 
-/// Reads a short JSON object from a caller without a credential.
+/// Reads a small JSON object from an unauthenticated caller.
 pub async fn of_stranger(headers: &HeaderMap, body: Body) -> Result<Map<String, Value>, Problem> {
     media_type(headers, &[JSON])?;
     sent(&bytes(headers, body, BYTES_OF_STRANGER_MAX).await?)
@@ -103,8 +103,11 @@ async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u8>, 
         let mut parts = body.into_data_stream();
         while let Some(part) = parts.next().await {
             let part: Bytes = part.map_err(|error| {
-                tracing::debug!(%error, "a body broke off");
-                Problem::new(Code::InvalidJson, "the body broke off; send it again")
+                tracing::debug!(%error, "request body was interrupted");
+                Problem::new(
+                    Code::InvalidJson,
+                    "the request body was interrupted; send the request again",
+                )
             })?;
             if whole.len() + part.len() > most {
                 return Err(too_large(most));
@@ -120,7 +123,7 @@ async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u8>, 
         Err(_) => Err(Problem::new(
             Code::InvalidJson,
             format!(
-                "the body did not arrive within {} seconds",
+                "the request body was not received within {} seconds",
                 within.as_secs()
             ),
         )),
@@ -131,7 +134,7 @@ fn announced(headers: &HeaderMap) -> Option<usize> {
     headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
-/// The maximum size that this body can have.
+/// Returns an upper bound on the size of the request body.
 pub(super) fn bytes_at_most(headers: &HeaderMap) -> usize {
     announced(headers).unwrap_or(BYTES_MAX).min(BYTES_MAX)
 }
@@ -139,7 +142,7 @@ pub(super) fn bytes_at_most(headers: &HeaderMap) -> usize {
 fn too_large(most: usize) -> Problem {
     Problem::new(
         Code::BodyTooLarge,
-        format!("a body has at most {most} bytes; send large data by reference"),
+        format!("the request body exceeds the limit of {most} bytes; send large data by reference"),
     )
 }
 
@@ -174,12 +177,12 @@ fn media_type(headers: &HeaderMap, kinds: &[&'static str]) -> Result<&'static st
     }
 }
 
-/// Reads a JSON object sent by a caller, and keeps all digits of its numbers.
+/// Parses a JSON object sent by a caller, preserving the full precision of its numbers.
 pub fn sent(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
     object(read(Reader::INPUT, bytes)?)
 }
 
-/// Reads a JSON object that is not an input, such as a token. Its decimals are rounded to doubles.
+/// Parses a JSON object that is not an operation input, such as a token. Decimals are rounded to doubles.
 pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
     object(read(Reader::FOREIGN, bytes)?)
 }
@@ -218,7 +221,8 @@ fn faulty(faults: &[Fault]) -> Problem {
     let findings = findings.collect();
     let is_twice = |fault: &Fault| matches!(fault.kind, Kind::Twice { .. });
     if faults.iter().any(is_twice) {
-        Problem::new(Code::InvalidJson, "a member stands twice").with_findings(findings)
+        Problem::new(Code::InvalidJson, "the JSON contains a duplicate field")
+            .with_findings(findings)
     } else {
         invalid(findings)
     }

@@ -1,5 +1,5 @@
-//! Admission of callers. The credential is checked first, then the limits for each principal and
-//! for all together, so that one caller cannot crowd out the others.
+//! Admission control. Checks the credential first and then the per-principal and global limits, so that one caller
+//! cannot starve the others.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,25 +35,25 @@ use crate::{
     session::forgery,
 };
 
-/// The limits for requests.
+/// Request limits.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Concurrent requests of all callers together.
+    /// Concurrent requests across all callers.
     pub in_flight_max: usize,
-    /// Total size of the bodies of concurrent requests, in KiB.
+    /// Total body size of concurrent requests, in KiB.
     pub bodies_kib_max: u32,
-    /// Total size of one principal's concurrent bodies, in KiB. It leaves room for several of the largest.
+    /// Total body size of one principal's concurrent requests, in KiB. Allows several bodies of the maximum size.
     pub bodies_kib_of_one_max: u32,
-    /// Concurrent requests of one principal.
+    /// Concurrent requests per principal.
     pub in_flight_of_one_max: usize,
-    /// Requests a second of one principal, in the long run.
+    /// Sustained requests per second, per principal.
     pub per_second_max: u32,
-    /// Requests of one principal that may arrive together after a pause.
+    /// Requests that one principal may send in a burst after being idle.
     pub burst_max: u32,
 }
 
 impl Default for Limits {
-    /// Limits far above the capacity of one log, so that only runaway callers are refused.
+    /// Returns limits far above the capacity of one log, so that only runaway callers are rejected.
     fn default() -> Self {
         Self {
             in_flight_max: 512,
@@ -66,13 +66,13 @@ impl Default for Limits {
     }
 }
 
-/// Authentication and limits of a service.
+/// A service's authenticator and rate limiter.
 pub struct Door {
     principals: Principals,
     limits: Limits,
     ambient: Arc<dyn Ambient>,
     taken: Mutex<Taken>,
-    /// Free space for bodies, in KiB.
+    /// The remaining capacity for request bodies, in KiB.
     room: Arc<Semaphore>,
     /// Free slots for large bodies.
     large: Arc<Semaphore>,
@@ -82,23 +82,23 @@ pub struct Door {
 struct Taken {
     in_flight: usize,
     by_one: BTreeMap<Key, Use>,
-    /// The number of principals at which idle ones are removed.
+    /// The number of tracked principals that triggers eviction of idle ones.
     swept_at: usize,
 }
 
-/// The number of large bodies that are in memory at once. More wait unread. Each also takes the room of
-/// the largest ordinary body, so one principal with slow uploads cannot take all slots.
+/// The maximum number of large bodies in memory at once. Further bodies wait unread. Each one also reserves the
+/// capacity of the largest normal body, so one principal cannot occupy all slots with slow uploads.
 const LARGE_BODIES_MAX: usize = 12;
 
 type Key = (WorkspaceId, PrincipalId);
 
-/// The number of principals that are kept before any idle ones are removed. A limit is needed
-/// because identity providers may have any number of them.
+/// The number of principals tracked before idle ones are evicted. Eviction is needed because identity providers can
+/// have any number of principals.
 const KNOWN_MIN: usize = 1024;
 
 impl Taken {
-    /// Removes principals without running requests whose allowance is whole again: they are equal
-    /// to new ones.
+    /// Evicts principals that have no requests in flight and a fully replenished rate allowance. Their state is the
+    /// same as that of a new principal.
     fn sweep(&mut self, now: Instant) {
         if self.by_one.len() >= self.swept_at.max(KNOWN_MIN) {
             let is_used = |used: &Use| used.in_flight > 0 || used.whole_at > now;
@@ -111,11 +111,11 @@ impl Taken {
 struct Use {
     in_flight: usize,
     bodies_kib: u32,
-    /// The time when the used allowance is whole again.
+    /// When the rate allowance will be fully replenished.
     whole_at: Instant,
 }
 
-/// The sender of a request, as the request presents it.
+/// The caller as presented by the request, before admission.
 pub struct Caller {
     pub headers: HeaderMap,
     method: Method,
@@ -123,8 +123,8 @@ pub struct Caller {
     let_in: LetIn,
 }
 
-/// A flag that is set once a request is admitted. It is an extension of the request, for middleware
-/// outside the handler.
+/// A flag that is set when the request is admitted. Stored as a request extension so that middleware outside the
+/// handler can read it.
 #[derive(Debug, Clone, Default)]
 pub struct LetIn(Arc<AtomicBool>);
 
@@ -134,12 +134,12 @@ impl LetIn {
     }
 }
 
-/// A principal that was authenticated by an entrance other than HTTP. An HTTP request cannot carry
-/// it, because it is an extension that only this process can attach.
+/// A principal authenticated by a transport other than HTTP. HTTP clients cannot forge it, because it is a request
+/// extension that only this process can attach.
 #[derive(Clone)]
 pub struct Vouched(pub Principal);
 
-/// Returns `true` if a request came through an entrance other than HTTP.
+/// Returns `true` if the request arrived over a transport other than HTTP.
 pub fn is_vouched(extensions: &Extensions) -> bool {
     extensions.get::<Vouched>().is_some()
 }
@@ -155,7 +155,7 @@ impl Caller {
         }
     }
 
-    /// A caller that needs no credential here, because another entrance has authenticated it.
+    /// Creates a caller that needs no credential because another transport has already authenticated it.
     pub fn vouched(Vouched(principal): Vouched) -> Self {
         Self {
             headers: HeaderMap::new(),
@@ -174,7 +174,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Caller {
     }
 }
 
-/// An admitted caller. Dropping it frees its place.
+/// An admitted caller. Dropping it releases its concurrency slot.
 pub struct Admitted {
     pub principal: Principal,
     door: Arc<Door>,
@@ -195,13 +195,13 @@ impl Door {
         })
     }
 
-    /// The principal whose token the request carries, as of now.
+    /// Authenticates the request's token at the current time and returns its principal.
     pub async fn authenticate(&self, headers: &HeaderMap) -> Result<Principal, Unauthenticated> {
         let now = self.ambient.now();
         self.principals.authenticate(headers, now).await
     }
 
-    /// The text that a browser keeps so that it counts as this valid token: see [`Principals::session`].
+    /// Exchanges a valid token for a session value that a browser can store. See [`Principals::session`].
     pub async fn session(&self, token: &str) -> Result<String, Unauthenticated> {
         let (now, random) = (self.now(), self.random_bytes());
         self.principals.session(token, now, random).await
@@ -215,7 +215,7 @@ impl Door {
         self.ambient.now()
     }
 
-    /// The current second since 1970.
+    /// Returns the current Unix time in seconds.
     pub fn seconds(&self) -> u64 {
         u64::try_from(self.now().as_millis()).unwrap_or(0) / 1000
     }
@@ -224,7 +224,7 @@ impl Door {
         self.ambient.random_bytes()
     }
 
-    /// The actor if `principal` acts as `named`, as of now: see [`Principals::acting`].
+    /// Returns the actor for `principal` acting as `named` at the current time. See [`Principals::acting`].
     pub fn acting(
         &self,
         principal: &Principal,
@@ -233,12 +233,12 @@ impl Door {
         self.principals.acting(principal, named, self.ambient.now())
     }
 
-    /// The principal that the broker knows by this name, as of now: see [`Principals::named`].
+    /// Looks up the principal for a broker identity at the current time. See [`Principals::named`].
     pub fn named(&self, workspace: &WorkspaceId, id: &PrincipalId) -> Option<Principal> {
         self.principals.named(workspace, id, self.ambient.now())
     }
 
-    /// The workspaces that have principals whom the broker may know, as of now.
+    /// Returns the workspaces that currently have principals who may have a broker identity.
     pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
         self.principals.workspaces()
     }
@@ -275,7 +275,7 @@ impl Door {
         let mut taken = self.taken();
         if taken.in_flight >= in_flight_max {
             return Err(busy(&format!(
-                "{in_flight_max} requests at once, of all callers"
+                "{in_flight_max} concurrent requests across all callers"
             )));
         }
         taken.sweep(now);
@@ -286,7 +286,7 @@ impl Door {
         });
         if used.in_flight >= in_flight_of_one_max {
             return Err(busy(&format!(
-                "{in_flight_of_one_max} requests at once, of one principal"
+                "{in_flight_of_one_max} concurrent requests per principal"
             )));
         }
         let each = Duration::from_secs(1) / per_second_max.max(1);
@@ -295,7 +295,7 @@ impl Door {
             .duration_since(now)
             .saturating_sub(each * burst_max.max(1));
         if !ahead.is_zero() {
-            let limit = format!("{per_second_max} requests a second, of one principal");
+            let limit = format!("{per_second_max} requests per second per principal");
             return Err(busy(&limit).retry_after(ahead));
         }
         used.whole_at = whole_at;
@@ -305,14 +305,14 @@ impl Door {
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {
-        // A panic cannot leave the counters half-changed, so a poisoned lock is safe to use.
+        // A panic cannot leave the counters partially updated, so a poisoned lock is safe to use.
         self.taken.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Admitted {
-    /// Reads the JSON object in the body, if there is room for it. The room stays taken until
-    /// `self` is dropped.
+    /// Reads the body as a JSON object, if there is capacity for it. The capacity stays reserved until `self` is
+    /// dropped.
     pub async fn object(
         &mut self,
         headers: &HeaderMap,
@@ -322,7 +322,7 @@ impl Admitted {
         Ok(body::object(value)?)
     }
 
-    /// Like [`Self::object`], for a request that may carry a manifest, or the inputs or the output of a step.
+    /// Like [`Self::object`], but for a request that may contain a manifest, step inputs or step output.
     pub async fn large_object(
         &mut self,
         headers: &HeaderMap,
@@ -335,8 +335,8 @@ impl Admitted {
         Ok(body::object(value)?)
     }
 
-    /// Reads any JSON of one of these media types, under the rules of [`Self::object`], and returns
-    /// the type too.
+    /// Reads any JSON value with one of the given media types, under the limits of [`Self::object`]. Also returns
+    /// the matched type.
     pub async fn json(
         &mut self,
         headers: &HeaderMap,
@@ -354,14 +354,14 @@ impl Admitted {
         let Ok(room) = Arc::clone(&self.door.room).try_acquire_many_owned(kib) else {
             let limit = self.door.limits.bodies_kib_max;
             return Err(busy(&format!(
-                "{limit} KiB of bodies at once, of all callers"
+                "{limit} KiB of concurrent request bodies across all callers"
             )));
         };
         self.body = Some(room);
         Ok(())
     }
 
-    /// Takes room from the principal's share, which keeps a slow sender from using up everybody's room.
+    /// Reserves capacity from the principal's share, so that a slow sender cannot exhaust the global capacity.
     fn take_room(&mut self, kib: u32) -> Result<(), Refused> {
         let most = self.door.limits.bodies_kib_of_one_max;
         let mut taken = self.door.taken();
@@ -369,7 +369,7 @@ impl Admitted {
             let all = used.bodies_kib.saturating_add(kib);
             if all > most {
                 return Err(busy(&format!(
-                    "{most} KiB of bodies at once, of one principal"
+                    "{most} KiB of concurrent request bodies per principal"
                 )));
             }
             used.bodies_kib = all;
@@ -395,6 +395,6 @@ fn key(principal: &Principal) -> Key {
 }
 
 fn busy(limit: &str) -> Refused {
-    let detail = format!("the limit is {limit}: wait as long as `Retry-After` says");
+    let detail = format!("reached the limit of {limit}: retry after the delay in `Retry-After`");
     Refused::from(Problem::new(Code::RateLimited, detail)).retry_after(Duration::from_secs(1))
 }

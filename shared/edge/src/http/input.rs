@@ -1,4 +1,4 @@
-//! Parses the input of an operation into its type, or reports all its faults.
+//! Parses operation inputs into typed values, or reports all validation errors.
 
 use std::{collections::BTreeMap, sync::LazyLock};
 
@@ -19,16 +19,16 @@ use domain::schema::{
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use serde_path_to_error::{Path, Segment};
-/// The review of skill manifests, which are inputs with rules of their own.
+/// Validation of skill manifests, which have additional rules.
 pub use skills::review;
 
 pub const DUPLICATE_MEMBER: &str = "DUPLICATE_MEMBER";
 
 /// Parses the input of an operation.
 ///
-/// An input that does not parse is checked against the published schema, to report all its faults
-/// and not only the first. An input with documents in it is always checked, because the parser
-/// alone would also accept arrays in place of their objects.
+/// If parsing fails, the input is validated against the published schema so that all errors are reported, not only
+/// the first. Inputs with nested documents are always validated, because the parser alone would accept an array in
+/// place of an object.
 pub fn parse<T: DeserializeOwned>(
     operation: &Operation,
     input: Map<String, Value>,
@@ -51,7 +51,7 @@ pub fn parse<T: DeserializeOwned>(
     })
 }
 
-/// Parses a value that is not the input of an operation, or reports all its faults against its schema.
+/// Parses a value that is not an operation input, or reports all of its schema violations.
 pub fn fitting<T: DeserializeOwned>(schema: &Value, input: &Value) -> Result<T, Vec<Finding>> {
     let findings = faults(schema, input);
     if !findings.is_empty() {
@@ -63,7 +63,7 @@ pub fn fitting<T: DeserializeOwned>(schema: &Value, input: &Value) -> Result<T, 
     })
 }
 
-/// The schemas of inputs that contain objects with a type of their own.
+/// The schemas of inputs that contain nested objects of a named type.
 static WITH_DOCUMENTS: LazyLock<BTreeMap<&'static str, Value>> = LazyLock::new(|| {
     let holds_document = |schema: &Value| {
         let definitions = schema.get("$defs").and_then(Value::as_object);
@@ -80,11 +80,11 @@ static WITH_DOCUMENTS: LazyLock<BTreeMap<&'static str, Value>> = LazyLock::new(|
     with_documents.collect()
 });
 
-/// Reads an input from a query string. Its texts are converted to the types of the schema. A list
-/// is given by repeating the name or by separating its values with commas.
+/// Reads an input from a query string, converting values to the types in the schema. A list is specified by
+/// repeating the parameter or by separating values with commas.
 pub fn from_query(operation: &Operation, uri: &Uri) -> Result<Map<String, Value>, Problem> {
     let Query(pairs) = Query::<Vec<(String, String)>>::try_from_uri(uri)
-        .map_err(|_| Problem::new(Code::InvalidInput, "the query string cannot be read"))?;
+        .map_err(|_| Problem::new(Code::InvalidInput, "malformed query string"))?;
     let schema = operation.input().to_value();
     let mut input: Map<String, Value> = Map::new();
     let mut twice = Vec::new();
@@ -103,7 +103,7 @@ pub fn from_query(operation: &Operation, uri: &Uri) -> Result<Map<String, Value>
             twice.push(finding(
                 path,
                 DUPLICATE_MEMBER,
-                "this stands twice".to_owned(),
+                "duplicate query parameter".to_owned(),
             ));
         }
     }
@@ -114,7 +114,7 @@ pub fn from_query(operation: &Operation, uri: &Uri) -> Result<Map<String, Value>
     }
 }
 
-/// Returns `true` if the schema accepts a list of texts.
+/// Returns `true` if the schema accepts a list of strings.
 fn is_list(schema: &Value) -> bool {
     let choices = schema.get("anyOf").and_then(Value::as_array);
     schema::types(schema).contains(&"array")
@@ -130,19 +130,24 @@ fn typed(schema: Option<&Value>, text: String) -> Value {
     } else {
         None
     };
-    // An unreadable value stays a text, and is then refused as such.
+    // A value that cannot be converted stays a string and fails validation later.
     read.unwrap_or(Value::String(text))
 }
 
-/// An `INVALID_INPUT` problem with all findings.
+/// Builds an `INVALID_INPUT` problem from the findings.
 pub fn invalid(mut findings: Vec<Finding>) -> Problem {
     let detail = match findings.as_slice() {
         [one] if one.path.is_empty() => one.message.clone(),
         [one] => format!("`{}`: {}", one.path, one.message),
         several if several.len() > FINDINGS_MAX => {
-            format!("more than {FINDINGS_MAX} faults; the findings name the first of them")
+            format!(
+                "more than {FINDINGS_MAX} validation errors; see the findings for the first of them"
+            )
         }
-        several => format!("{} faults; the findings name each", several.len()),
+        several => format!(
+            "{} validation errors; see the findings for details",
+            several.len()
+        ),
     };
     findings.truncate(FINDINGS_MAX);
     Problem::new(Code::InvalidInput, detail).with_findings(findings)

@@ -1,4 +1,4 @@
-//! Public descriptions of the API: its operations, and how to call them.
+//! Public API descriptions: the operations and how to call them.
 
 use std::sync::LazyLock;
 
@@ -18,7 +18,7 @@ static OPENAPI: LazyLock<Bytes> = LazyLock::new(|| text(&openapi::document()));
 static ASYNCAPI: LazyLock<Bytes> = LazyLock::new(|| text(&asyncapi::document()));
 static CATALOGUE: LazyLock<Bytes> = LazyLock::new(|| text(&catalogue::document()));
 
-/// The routes `/openapi.json`, `/asyncapi.json` and `/v1/capabilities`. They need no credential.
+/// Returns the routes `/openapi.json`, `/asyncapi.json` and `/v1/capabilities`, which require no authentication.
 pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
     let serves = |document: &'static LazyLock<Bytes>| {
         get(async move || {

@@ -1,5 +1,5 @@
-//! Adds the trace and the path of the request to its refusal, unless the refusal names more
-//! specific ones. It is done in one place, so that no refusal lacks them.
+//! Adds the request's trace ID and path to error responses that do not already have more specific ones. Doing this
+//! in one place ensures that every error response includes them.
 
 use axum::{body::Body, extract::Request, http::header::CONTENT_LENGTH, response::Response};
 use contracts::problem::Problem;
@@ -7,10 +7,10 @@ use telemetry::trace::trace_id;
 
 use super::traceparent;
 
-/// The maximum length of a path in a refusal. The caller knows the rest of it.
+/// The maximum length of the path in an error response. The caller already knows the full path.
 const PATH_CHARS_MAX: usize = 200;
 
-/// The details of a request that its refusal repeats.
+/// The request details to include in an error response.
 pub struct Refusing {
     trace: Option<String>,
     path: String,
@@ -35,7 +35,7 @@ impl Refusing {
         }
     }
 
-    /// Completes the answer if it is a refusal made in this process. Other answers are returned unchanged.
+    /// Adds the request details to an error response created by this process. Returns other responses unchanged.
     pub fn told(&self, mut response: Response) -> Response {
         let Some(problem) = response.extensions_mut().remove::<Problem>() else {
             return response;

@@ -1,8 +1,8 @@
-//! Observation of each request over HTTP and NATS: it is counted, timed, and exported as a span if
-//! it is part of a trace. Refusals also get the details of their request here.
+//! Instrumentation for HTTP and NATS requests. Each request is counted, timed and, if it belongs to a trace,
+//! exported as a span. This is also where request details are added to error responses.
 //!
-//! INVARIANT: a request that was not admitted leaves a count and nothing else, whatever it contains.
-//! Anyone can send such requests, and their spans would crowd others out of the queue to the collector.
+//! INVARIANT: a request that was not admitted only increments a counter, regardless of its content. Anyone can send
+//! such requests, and their spans would displace others from the export queue.
 
 use std::sync::Arc;
 
@@ -35,27 +35,27 @@ use super::{
     traceparent,
 };
 
-/// The path of operations that are called by name.
+/// The route for operations that are called by name.
 const NAMED: &str = "/v1/{operation}";
 
-/// Adds the observation to the routes.
+/// Adds the instrumentation middleware to the routes.
 pub fn seen(routes: Router, host: &Arc<Host>) -> Router {
     routes.layer(from_fn_with_state(Arc::clone(host), see))
 }
 
-/// The subject of an answer, for its span. It is an extension of the response.
+/// The execution that a response refers to, for the request's span. Stored as a response extension.
 #[derive(Debug, Clone)]
 pub struct About {
     pub execution: ExecutionId,
-    /// The trace that the request has begun, with its root span.
+    /// The root span of the trace that the request started.
     pub began: Option<SpanContext>,
 }
 
-/// The request's own span in its caller's trace. It is an extension of the request.
+/// The request's own span in the caller's trace. Stored as a request extension.
 #[derive(Clone)]
 struct Own(SpanContext);
 
-/// The `traceparent` for everything that the request leads to: that of its own span, or else the caller's.
+/// Returns the `traceparent` to propagate to downstream work: that of the request's own span, or else the caller's.
 pub fn passed_on(extensions: &Extensions, headers: &axum::http::HeaderMap) -> Option<String> {
     match extensions.get::<Own>() {
         Some(Own(context)) => Some(span::traceparent(context)),
@@ -63,7 +63,7 @@ pub fn passed_on(extensions: &Extensions, headers: &axum::http::HeaderMap) -> Op
     }
 }
 
-/// The `tracestate` that belongs to [`passed_on`].
+/// Returns the `tracestate` that accompanies [`passed_on`].
 pub fn tracestate(headers: &axum::http::HeaderMap) -> Option<String> {
     traceparent(headers)?;
     let values = headers.get_all("tracestate").iter();
@@ -94,7 +94,7 @@ async fn see(State(host): State<Arc<Host>>, mut request: Request, next: Next) ->
     let response = refusing.told(next.run(request).await);
     drop(in_flight);
     if !let_in.is() {
-        // Published documents are open to anyone, so an answer here need not be a refusal.
+        // Published documents require no authentication, so this response is not necessarily a rejection.
         match TurnedAway::of(response.status()) {
             Some(why) => requests.turned_away(interface, why),
             None => requests.answered(
@@ -130,7 +130,7 @@ async fn see(State(host): State<Arc<Host>>, mut request: Request, next: Next) ->
     response
 }
 
-/// The caller's span, if spans are exported. An unsampled trace is passed on unchanged.
+/// Returns the caller's span context if span export is enabled. An unsampled trace is propagated unchanged.
 fn caller(host: &Host, request: &Request) -> Option<SpanContext> {
     let tracer = host.tracer.as_ref()?;
     let headers = request.headers();
@@ -146,7 +146,7 @@ fn asked(request: &Request) -> RequestTarget {
     match matched.as_str() {
         NAMED => operation(request.method(), request.uri().path())
             .map_or(RequestTarget::Other, RequestTarget::Operation),
-        // The operation counts as itself, whichever format wraps it.
+        // Attribute the request to its operation, regardless of the envelope format.
         cloud_events::PATH => RequestTarget::Operation(cloud_events::OPERATION),
         path => {
             let feed = || {

@@ -1,6 +1,5 @@
-//! The connections of a service. Their number is limited, and so is the time that they may stay
-//! silent: a client that sends its handshake or request head byte by byte, or does not read its
-//! answer, is disconnected.
+//! Connection handling. Both the number of connections and their idle time are limited. A client that trickles its
+//! handshake or request head, or that does not read its response, is disconnected.
 
 use std::{
     future::Future as _,
@@ -29,33 +28,32 @@ use tokio_util::sync::CancellationToken;
 
 use super::tls::Tls;
 
-/// The maximum size of a request's head, and of the buffered part of an answer. It is ample for
-/// tokens and queries.
+/// The maximum size of a request head and of the response buffer. Ample for tokens and query strings.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
 
-/// The delay before the next attempt when no more files can be opened.
+/// The delay before accepting again after running out of file descriptors.
 const ACCEPT_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// The limits of connections.
+/// Connection limits and timeouts.
 #[derive(Debug, Clone, Copy)]
 pub struct Bounds {
-    /// Concurrent connections. Others wait to be accepted.
+    /// The maximum number of concurrent connections. Further connections wait to be accepted.
     pub connections_max: usize,
-    /// The time from accepting an encrypted connection to the end of its TLS handshake.
+    /// The TLS handshake timeout, measured from when the connection is accepted.
     pub handshake_within: Duration,
-    /// The time for the head of a request, counted from the first byte of the connection or the end
-    /// of the request before. An idle connection is closed after the same time.
+    /// The timeout for receiving a request head, measured from the first byte of the connection or the end of the
+    /// previous request. Also the idle timeout.
     pub head_within: Duration,
-    /// The time that the caller may leave written data unread.
+    /// How long the client may leave response data unread.
     pub unread_within: Duration,
-    /// The time that running requests have to finish when the service stops.
+    /// The grace period for in-flight requests at shutdown.
     pub drain_within: Duration,
 }
 
 impl Default for Bounds {
-    /// The number of connections covers feeds and requests together, and stays below the 1,024 files
-    /// that a process may usually open. A head of a few kilobytes arrives in one packet, so the times
-    /// allow for the worst of networks. A stop takes no longer than other processes wait for it.
+    /// Returns the default limits. The connection limit covers both feeds and requests, and stays below the usual
+    /// limit of 1,024 open files per process. A request head of a few kilobytes arrives in one packet, so the
+    /// timeouts accommodate even very poor networks. Shutdown takes no longer than other processes wait for it.
     fn default() -> Self {
         Self {
             connections_max: 960,
@@ -67,7 +65,7 @@ impl Default for Bounds {
     }
 }
 
-/// Serves until `shutdown`, then gives running requests time to finish.
+/// Serves until `shutdown` is canceled, then gives in-flight requests time to finish.
 pub async fn serve(
     listener: TcpListener,
     tls: Option<Arc<Tls>>,
@@ -80,7 +78,7 @@ pub async fn serve(
     loop {
         let accepted = tokio::select! {
             accepted = accept(&listener, &places) => accepted,
-            // Finished connections are removed from the set as they end.
+            // Reap connections as they finish.
             Some(_) = connections.join_next() => continue,
             () = shutdown.cancelled() => break,
         };
@@ -88,14 +86,14 @@ pub async fn serve(
             Ok(accepted) => accepted,
             Err(error) if is_of_the_caller(&error) => continue,
             Err(error) => {
-                tracing::error!(%error, "no connection can be accepted");
+                tracing::error!(%error, "cannot accept connections");
                 tokio::select! {
                     () = sleep(ACCEPT_AGAIN_AFTER) => continue,
                     () = shutdown.cancelled() => break,
                 }
             }
         };
-        // An answer is a single write, so nothing is gained by delaying it to collect more.
+        // A response is a single write, so delaying it to coalesce packets gains nothing.
         let _ = stream.set_nodelay(true);
         let (routes, shutdown, tls) = (routes.clone(), shutdown.clone(), tls.clone());
         connections.spawn(async move {
@@ -114,7 +112,7 @@ pub async fn serve(
     drop(listener);
     let ended = async { while connections.join_next().await.is_some() {} };
     if timeout(bounds.drain_within, ended).await.is_err() {
-        tracing::info!("requests are given up that have not ended in time");
+        tracing::info!("aborting requests that did not finish within the grace period");
     }
 }
 
@@ -136,7 +134,7 @@ fn is_of_the_caller(error: &io::Error) -> bool {
     )
 }
 
-/// The encrypted stream, if the handshake succeeds in time.
+/// Performs the TLS handshake. Returns `None` if it fails or times out.
 async fn greeted(
     stream: Impatient,
     tls: &Tls,
@@ -152,11 +150,11 @@ async fn greeted(
     match greeted {
         Ok(Ok(stream)) => Some(stream),
         Ok(Err(error)) => {
-            tracing::debug!(%error, "a connection was not encrypted");
+            tracing::debug!(%error, "TLS handshake failed");
             None
         }
         Err(_) => {
-            tracing::debug!("a connection was not encrypted in time");
+            tracing::debug!("TLS handshake timed out");
             None
         }
     }
@@ -183,15 +181,18 @@ async fn converse<S: AsyncRead + AsyncWrite + Unpin>(
         }
     };
     if let Err(error) = ended {
-        tracing::debug!(reason = journal::chain(&error), "a connection broke off");
+        tracing::debug!(
+            reason = journal::chain(&error),
+            "connection closed with an error"
+        );
     }
 }
 
-/// A stream whose writes fail if they make no progress for a while.
+/// A stream whose writes time out if they make no progress.
 struct Impatient {
     stream: TcpStream,
     unread_within: Duration,
-    /// The deadline of a write that is waiting.
+    /// The deadline of the pending write.
     patience: Option<Pin<Box<Sleep>>>,
 }
 
@@ -218,7 +219,7 @@ impl Impatient {
             .patience
             .get_or_insert_with(|| Box::pin(sleep_until(until)));
         ready!(patience.as_mut().poll(cx));
-        let error = io::Error::new(io::ErrorKind::TimedOut, "the caller does not read");
+        let error = io::Error::new(io::ErrorKind::TimedOut, "the client stopped reading");
         Poll::Ready(Err(error))
     }
 }

@@ -1,8 +1,7 @@
-//! Encryption of callers' connections: TLS 1.2 and 1.3, with a certificate that is read again when
-//! its files change.
+//! TLS 1.2 and 1.3 for incoming connections. The certificate is reloaded when its files change.
 //!
-//! A client certificate, if one is required, only permits the connection. The caller's identity
-//! still comes from the token.
+//! A client certificate, if required, only authorizes the connection. The caller's identity still comes from the
+//! token.
 
 use std::{
     error::Error,
@@ -25,14 +24,13 @@ use tokio_rustls::{TlsAcceptor, server::TlsStream};
 
 use crate::watched::Watched;
 
-/// The files for encryption, all in PEM.
+/// The TLS files, all in PEM format.
 #[derive(Debug, Clone)]
 pub struct Files {
-    /// The certificate, and those between it and an authority.
+    /// The server certificate and any intermediate certificates.
     pub cert: PathBuf,
     pub key: PathBuf,
-    /// Authorities for client certificates. If present, callers must show a certificate issued by
-    /// one of them.
+    /// The client CA certificates. If set, callers must present a certificate issued by one of them.
     pub client_ca: Option<PathBuf>,
 }
 
@@ -44,27 +42,27 @@ pub enum TlsError {
         #[source]
         source: io::Error,
     },
-    #[error("`{path}` holds no {what} in PEM")]
+    #[error("`{path}` does not contain a PEM {what}")]
     Malformed {
         path: String,
         what: &'static str,
         #[source]
         source: pem::Error,
     },
-    #[error("the certificate in `{cert}` and the key in `{key}` do not fit together")]
+    #[error("the certificate in `{cert}` does not match the key in `{key}`")]
     Unfit {
         cert: String,
         key: String,
         #[source]
         source: rustls::Error,
     },
-    #[error("the authorities in `{path}` cannot vouch for callers")]
+    #[error("cannot use the CA certificates in `{path}` to verify clients")]
     Authorities {
         path: String,
         #[source]
         source: Box<dyn Error + Send + Sync>,
     },
-    #[error("TLS cannot be set up")]
+    #[error("cannot configure TLS")]
     Versions(#[source] rustls::Error),
 }
 
@@ -77,14 +75,14 @@ impl Tls {
     pub fn load(files: Files) -> Result<Self, TlsError> {
         let mut paths = vec![files.cert.clone(), files.key.clone()];
         paths.extend(files.client_ca.clone());
-        let what = "the certificate of this service stays";
+        let what = "the TLS certificate could not be reloaded and stays";
         Ok(Self {
             watched: Watched::load(what, paths, || read(&files))?,
             files,
         })
     }
 
-    /// Accepts a connection with the certificate that the files hold now.
+    /// Accepts a connection using the certificate currently on disk.
     pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         stream: S,
