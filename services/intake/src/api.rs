@@ -1,5 +1,5 @@
-//! Turns HTTP requests into commands, and their results into answers: `POST /v1/<operation>`, and
-//! events at `POST /v1/events`.
+//! Converts HTTP requests to commands, and their results to responses. Commands are served at `POST
+//! /v1/<operation>` and events at `POST /v1/events`.
 
 use std::sync::Arc;
 
@@ -42,11 +42,7 @@ pub(crate) fn routes(intake: Arc<Intake>) -> Router {
     let resources = commands.fold(Router::new(), |router, resource| {
         let serve = async |State(intake): State<Arc<Intake>>, ids: Ids, request| {
             let ids = ids.map_err(|error| {
-                one_finding(
-                    "",
-                    INVALID_VALUE,
-                    format!("the path cannot be read: {error}"),
-                )
+                one_finding("", INVALID_VALUE, format!("invalid URL path: {error}"))
             })?;
             let named = ids.iter().map(|(name, id)| (name.to_owned(), id.into()));
             carry_out(&intake, resource.operation, named.collect(), request).await
@@ -68,7 +64,7 @@ async fn answer(State(intake): State<Arc<Intake>>, request: Request) -> Result<R
     carry_out(&intake, operation, Map::new(), request).await
 }
 
-/// Carries out one request. `named` holds the members of the input that stand in the path.
+/// Handles one request. `named` contains the input fields that were given as path parameters.
 async fn carry_out(
     intake: &Intake,
     operation: OperationName,
@@ -77,9 +73,9 @@ async fn carry_out(
 ) -> Result<Response, Refused> {
     let received = Instant::now();
     if is_query(operation) {
-        // The projector answers queries, whatever the method of the request.
+        // Queries are served by the projector, regardless of the request method.
         let key = operation.entry().key;
-        let detail = format!("`{key}` is a query: ask the projector");
+        let detail = format!("`{key}` is a query: send it to the projector");
         return Err(Problem::new(Code::NotFound, detail).into());
     }
     if request.method() != Method::POST {
@@ -97,7 +93,7 @@ async fn carry_out(
     for (member, value) in named {
         let other = input.insert(member.clone(), value.clone());
         if other.is_some_and(|other| other != value) {
-            let message = "the path names another one: leave it out".to_owned();
+            let message = "conflicts with the value in the URL path: omit this field".to_owned();
             return Err(one_finding(&format!("/{member}"), INVALID_VALUE, message).into());
         }
     }
@@ -119,13 +115,13 @@ async fn carry_out(
         }
         let answered = command(&call, operation, input).await;
         if let Err(problem) = &answered {
-            // The detail of an invalid input repeats parts of the input, which must not be logged.
+            // The detail of an invalid-input error quotes the input, which must not be logged.
             let is_quoting = problem.code == Code::InvalidInput;
             tracing::debug!(
                 principal = %admitted.principal.actor.id,
                 code = %problem.code,
                 detail = (!is_quoting).then_some(problem.detail.as_str()),
-                "refused"
+                "request rejected"
             );
         }
         answered
@@ -147,7 +143,10 @@ async fn carry_out(
         })
 }
 
-#[expect(clippy::too_many_lines, reason = "one table, a row per operation")]
+#[expect(
+    clippy::too_many_lines,
+    reason = "a dispatch table with one row per operation"
+)]
 async fn command(
     call: &Call<'_>,
     operation: OperationName,
@@ -155,7 +154,7 @@ async fn command(
 ) -> Result<Response, Problem> {
     call.principal.authorise(operation.entry(), &input)?;
     if let Some((_, member)) = ACTORS.iter().find(|(of, _)| *of == operation) {
-        // The reference contract requires this member, and few callers act for somebody else.
+        // The reference contract requires this field. Default it to the caller, who rarely acts for someone else.
         let caller = call.actor().id.as_str();
         input
             .entry(*member)
@@ -255,7 +254,7 @@ async fn command(
     }
 }
 
-/// The members that name the person who acts, of inputs that must have one.
+/// The field that identifies the actor, for each operation whose input requires one.
 const ACTORS: [(OperationName, &str); 9] = [
     (OperationName::ExecutionApprove, "approvedBy"),
     (OperationName::ExecutionReject, "rejectedBy"),
@@ -279,7 +278,7 @@ fn parse<T: DeserializeOwned>(
     input::parse(operation.entry(), input)
 }
 
-/// The execution that a command is about, if the input names it.
+/// Returns the execution that a command targets, if the input specifies one.
 fn execution(input: &Map<String, Value>) -> Option<ExecutionId> {
     if let Some(id) = input.get("executionId") {
         return id.as_str()?.parse().ok();

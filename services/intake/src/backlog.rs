@@ -1,8 +1,7 @@
-//! Limits how many executions may wait to be begun. A refused request leaves nothing behind, and
-//! its sender can send it again.
+//! Limits the backlog of executions waiting to start. A rejected request stores nothing, so the caller can retry
+//! it.
 //!
-//! The number of waiting executions is looked up at most once a second, and only while requests
-//! come in.
+//! The backlog size is queried at most once per second, and only while requests are arriving.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},
@@ -14,23 +13,23 @@ use journal::Journal;
 use journal::chain;
 use tokio::time::{Instant, timeout};
 
-/// The time for which a looked-up number counts. The executions that were let in since are added.
+/// How long a queried backlog size is cached. Executions admitted in the meantime are added to it.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// The longest time that a look-up may take. If the broker has a fault, the append will report it.
+/// The timeout for the backlog query. If the broker is failing, the append reports the error.
 const LOOK_WITHIN: Duration = Duration::from_secs(1);
 
 pub(crate) struct Backlog {
     max: u64,
     seen: Mutex<Seen>,
-    /// Held by the request that looks up the number.
+    /// Held by the request that is querying the backlog size.
     looking: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
 struct Seen {
     waiting: u64,
-    /// Executions let in since the look-up, begun or not.
+    /// Executions admitted since the last query, whether or not they have started.
     since: u64,
     at: Option<Instant>,
 }
@@ -44,15 +43,15 @@ impl Backlog {
         }
     }
 
-    /// Lets one more execution in, or refuses it because too many wait.
+    /// Admits one more execution, or rejects it if the backlog is full.
     pub async fn admit(&self, journal: &dyn Journal) -> Result<(), Problem> {
         self.look(journal).await;
         let mut seen = self.seen();
         let waiting = seen.waiting + seen.since;
         if waiting >= self.max {
             let detail = format!(
-                "{waiting} executions wait to be begun, and {} may: send it again, not sooner than \
-                 `Retry-After` says",
+                "{waiting} executions are waiting to start and the limit is {}: retry after the delay in \
+                 `Retry-After`",
                 self.max
             );
             return Err(Problem::new(Code::RateLimited, detail));
@@ -61,8 +60,8 @@ impl Backlog {
         Ok(())
     }
 
-    /// Looks up the number again if it is due. A request that finds another one doing so uses the
-    /// previous number.
+    /// Refreshes the backlog size if it is stale. If another request is already refreshing it, the previous value
+    /// is used.
     async fn look(&self, journal: &dyn Journal) {
         let is_due = |seen: &Seen| seen.at.is_none_or(|at| at.elapsed() >= LOOK_EVERY);
         if !is_due(&self.seen()) {
@@ -74,14 +73,13 @@ impl Backlog {
         let looked = timeout(LOOK_WITHIN, journal.waiting()).await;
         let waiting = match looked {
             Ok(Ok(waiting)) => waiting,
-            // An unknown number refuses nobody. If the broker takes no more events, the append
-            // reports it.
+            // Fail open if the size is unknown. If the broker cannot accept more events, the append reports it.
             Ok(Err(error)) => {
-                tracing::warn!(reason = chain(&error), "how much waits is not known");
+                tracing::warn!(reason = chain(&error), "failed to query the backlog size");
                 0
             }
             Err(_) => {
-                tracing::warn!("how much waits is not known in time");
+                tracing::warn!("timed out querying the backlog size");
                 0
             }
         };
@@ -93,7 +91,7 @@ impl Backlog {
     }
 
     fn seen(&self) -> MutexGuard<'_, Seen> {
-        // A panic cannot leave these numbers half written.
+        // A panic cannot leave these counters partially updated.
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,4 +1,4 @@
-//! The call of one command, as everything that carries it out needs it.
+//! The request context of a command.
 
 use axum::http::HeaderMap;
 use contracts::{facts::Actor, ids::PrincipalId, problem::Problem, registry::OperationName};
@@ -7,24 +7,23 @@ use tokio::time::Instant;
 
 use crate::Intake;
 
-/// The caller of a command, and everything that was sent beside the input.
+/// The caller of a command and the request metadata that accompanies its input.
 pub(crate) struct Call<'a> {
     pub intake: &'a Intake,
     pub operation: OperationName,
     pub principal: &'a Principal,
     pub headers: &'a HeaderMap,
-    /// The parent span of everything that follows, in the caller's trace.
+    /// The parent span, in the caller's trace, of all resulting work.
     pub traceparent: Option<String>,
     pub tracestate: Option<String>,
-    /// Set if the request has a span of its own, which is then the root of a trace that the request
-    /// begins.
+    /// Whether the request has its own span. If the request starts a new trace, that span is the root.
     pub is_seen: bool,
     pub received: Instant,
 }
 
 impl Call<'_> {
-    /// Returns the actor of a command. The input may name someone other than the caller, if the
-    /// caller may act for others.
+    /// Returns the actor of a command. The input may specify another principal if the caller is allowed to act for
+    /// others.
     pub fn acting(&self, named: Option<&PrincipalId>) -> Result<Actor, Problem> {
         self.intake.door.acting(self.principal, named)
     }

@@ -1,9 +1,9 @@
-//! `CloudEvents` 1.0 with JSON data, as they come over HTTP and NATS: structured mode, where one
-//! JSON object is the whole event, and binary mode, where headers hold its attributes.
+//! Parses `CloudEvents` 1.0 with JSON data, received over HTTP or NATS. In structured mode, one JSON object is the
+//! whole event. In binary mode, the attributes are in headers.
 //!
-//! The only accepted type is `controlPlane.intent.submit`, with the input of that operation as its
-//! data. `source` and `id` together are its idempotency key. Unknown attributes are ignored. Every
-//! fault is reported at once, which the SDK's own readers do not do.
+//! The only accepted type is `controlPlane.intent.submit`, whose data is that operation's input. `source` and `id`
+//! together form the idempotency key. Unknown attributes are ignored. Unlike the SDK's parsers, this module reports
+//! all errors at once.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
@@ -20,27 +20,27 @@ use edge::http::{
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 
-/// The prefix of headers that hold attributes, in binary mode.
+/// The prefix of attribute headers in binary mode.
 const HEADER_PREFIX: &str = "ce-";
 
-/// Returns whether any of these headers holds an attribute of an event.
+/// Returns whether any of these headers is an event attribute.
 pub fn is_binary<'a>(mut names: impl Iterator<Item = &'a str>) -> bool {
     names.any(|name| attribute(name).is_some())
 }
 
-/// Reads one event in structured mode, or returns all its faults.
+/// Parses an event in structured mode, or returns all of its errors.
 pub fn structured(mut event: Map<String, Value>) -> Result<Event, Vec<Finding>> {
     let mut findings = Vec::new();
     let data = match (event.remove("data"), event.remove("data_base64")) {
         (Some(data), None) => object(data, "/data", &mut findings),
         (None, Some(encoded)) => decoded(&encoded, &mut findings),
         (None, None) => {
-            let message = "the input of `controlPlane.intent.submit` belongs here".to_owned();
+            let message = "must contain the input of `controlPlane.intent.submit`".to_owned();
             findings.push(finding("/data", MISSING_MEMBER, message));
             None
         }
         (Some(_), Some(_)) => {
-            let message = "leave out `data` or `data_base64`".to_owned();
+            let message = "specify either `data` or `data_base64`, not both".to_owned();
             findings.push(finding("/data_base64", DUPLICATE_MEMBER, message));
             None
         }
@@ -54,10 +54,10 @@ pub fn structured(mut event: Map<String, Value>) -> Result<Event, Vec<Finding>> 
             Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_)
                 if READ.contains(&name.as_str()) =>
             {
-                let message = "this is a text".to_owned();
+                let message = "must be a string".to_owned();
                 findings.push(finding(&format!("/{name}"), WRONG_TYPE, message));
             }
-            // Null counts as absent, and attributes that are not read may have any type.
+            // Null is treated as absent, and ignored attributes may have any type.
             Value::Null
             | Value::Bool(_)
             | Value::Number(_)
@@ -68,8 +68,7 @@ pub fn structured(mut event: Map<String, Value>) -> Result<Event, Vec<Finding>> 
     read(&attributes, data, findings)
 }
 
-/// Reads an event whose attributes are in headers and whose data was the body, or returns all its
-/// faults.
+/// Parses an event in binary mode from its headers and body, or returns all of its errors.
 pub fn binary<'a>(
     headers: impl Iterator<Item = (&'a str, &'a [u8])>,
     data: Value,
@@ -87,22 +86,22 @@ pub fn binary<'a>(
             decoded.ok().map(Cow::into_owned)
         });
         let Some(text) = text else {
-            let message = "this is no percent-encoded UTF-8".to_owned();
+            let message = "must be percent-encoded UTF-8".to_owned();
             findings.push(finding(&path, INVALID_VALUE, message));
             continue;
         };
         if attributes.insert(name, text).is_some() {
-            let message = "this header stands twice".to_owned();
+            let message = "duplicate header".to_owned();
             findings.push(finding(&path, DUPLICATE_MEMBER, message));
         }
     }
-    // The media type of the body counts instead.
+    // The media type of the body takes precedence.
     attributes.remove("datacontenttype");
     let data = object(data, "/data", &mut findings);
     read(&attributes, data, findings)
 }
 
-/// The attributes that are read. All others are ignored.
+/// The supported attributes. All others are ignored.
 const READ: [&str; 6] = [
     "specversion",
     "id",
@@ -119,17 +118,21 @@ fn read(
 ) -> Result<Event, Vec<Finding>> {
     let mut check = |name: &'static str, wanted: &str, is_valid: &dyn Fn(&str) -> bool| {
         let path = format!("/{name}");
-        // An attribute of the wrong type has a finding already.
+        // An attribute of the wrong type has already been reported.
         let is_named = findings.iter().any(|it| it.path == path);
         match attributes.get(name) {
             Some(text) if is_valid(text) => Some(text.clone()),
             Some(_) => {
-                findings.push(finding(&path, INVALID_VALUE, format!("this is {wanted}")));
+                findings.push(finding(&path, INVALID_VALUE, format!("must be {wanted}")));
                 None
             }
             None if is_named => None,
             None => {
-                findings.push(finding(&path, MISSING_MEMBER, format!("this is {wanted}")));
+                findings.push(finding(
+                    &path,
+                    MISSING_MEMBER,
+                    format!("is required and must be {wanted}"),
+                ));
                 None
             }
         }
@@ -137,7 +140,7 @@ fn read(
     let submit = OPERATION.entry().key;
     check("specversion", "`1.0`", &|text| text == "1.0");
     check("type", &format!("`{submit}`"), &|text| text == submit);
-    let id = format!("1 to {ID_CHARS_MAX} characters, none of them a control character");
+    let id = format!("1 to {ID_CHARS_MAX} characters long, without control characters");
     let id = check("id", &id, &|text| {
         is_printable(text, ID_CHARS_MAX) && !text.trim().is_empty()
     });
@@ -146,11 +149,7 @@ fn read(
         is_printable(text, SOURCE_CHARS_MAX) && !text.contains(char::is_whitespace)
     });
     if attributes.contains_key("datacontenttype") {
-        check(
-            "datacontenttype",
-            "`application/json`, or left out",
-            &is_json,
-        );
+        check("datacontenttype", "`application/json` or omitted", &is_json);
     }
     match (id, source, data) {
         (Some(id), Some(source), Some(data)) if findings.is_empty() => {
@@ -171,11 +170,11 @@ fn read(
     }
 }
 
-/// Attributes of the extension for distributed tracing.
+/// Attributes of the distributed tracing extension.
 pub const TRACEPARENT: &str = "traceparent";
 pub const TRACESTATE: &str = "tracestate";
 
-/// The name of the attribute that a header holds.
+/// Returns the name of the attribute that a header carries.
 fn attribute(name: &str) -> Option<String> {
     let prefix = name.get(..HEADER_PREFIX.len())?;
     let rest = name.get(HEADER_PREFIX.len()..)?;
@@ -196,13 +195,13 @@ fn object(data: Value, path: &str, findings: &mut Vec<Finding>) -> Option<Map<St
     if let Value::Object(members) = data {
         return Some(members);
     }
-    let message = "this is the input of `controlPlane.intent.submit`, an object".to_owned();
+    let message = "must be an object with the input of `controlPlane.intent.submit`".to_owned();
     findings.push(finding(path, WRONG_TYPE, message));
     None
 }
 
-/// Returns the text of a quoted string, and any other text as it is. A sender may quote a value,
-/// which is then percent-encoded all the same (HTTP binding of `CloudEvents`, section 3.1.3.2).
+/// Unquotes a quoted string and returns any other string unchanged. A quoted value is still percent-encoded
+/// (`CloudEvents` HTTP binding, section 3.1.3.2).
 fn unquoted(text: &str) -> Cow<'_, str> {
     let quoted = text.strip_prefix('"').and_then(|it| it.strip_suffix('"'));
     let Some(quoted) = quoted else {
@@ -225,7 +224,7 @@ fn decoded(encoded: &Value, findings: &mut Vec<Finding>) -> Option<Map<String, V
     let path = "/data_base64";
     let bytes = encoded.as_str().and_then(|text| STANDARD.decode(text).ok());
     let Some(bytes) = bytes else {
-        let message = "this is a text in base64".to_owned();
+        let message = "must be a base64 string".to_owned();
         findings.push(finding(path, INVALID_VALUE, message));
         return None;
     };

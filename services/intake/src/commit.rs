@@ -1,12 +1,11 @@
-//! Loads an aggregate, decides, and appends. After a conflict it decides again.
+//! Loads an aggregate, makes a decision and appends the resulting events. Retries after a conflict.
 //!
-//! The first decision is made on the nearest copy of the events, because an append is guarded. A
-//! refusal and the answer to a repetition append nothing, so they are decided on what the leader has:
-//! see [`host::tracked`].
+//! The first decision uses the nearest replica, which is safe because appends have an optimistic concurrency check.
+//! Rejections and duplicate requests append nothing, so they are decided against the leader's state: see
+//! [`host::tracked`].
 //!
-//! An execution that runs is written to all the time. A request that loses a race against its
-//! driver asks for a turn, so that a cancel is decided within a few rounds, however quick the steps
-//! are.
+//! A running execution is written to continuously. A request that loses a race against the execution's driver
+//! requests a turn, so that a cancellation is decided within a few rounds, however fast the steps are.
 
 use contracts::{
     event::Event,
@@ -32,27 +31,26 @@ use telemetry::{logging, metrics::decisions::Outcome, trace::told::Parent};
 
 use crate::{Intake, call::Call, history::History, queue::Place, refusal};
 
-/// The maximum number of times that a decision is made anew because another process wrote first.
-/// The process that drives an execution writes at most once between two turns, so this many rounds
-/// in a row are a fault and not bad luck.
+/// The maximum number of decision rounds when other processes keep writing first. An execution's driver writes at
+/// most once between two turns, so reaching this limit indicates a failure, not ordinary contention.
 const ROUNDS_MAX: usize = 50;
 
-/// The readiness topic for a broker that can be reached and does not answer.
+/// The readiness topic for a broker that is reachable but not responding.
 const LOG: &str = "log";
-const NO_ANSWER: Why = Why::of("the broker gives no usable answer: see the log of the process");
+const NO_ANSWER: Why = Why::of("no usable response from the broker: see the process log");
 
 /// The result of a decision.
 pub(crate) struct Done<A> {
     pub history: History<A>,
-    /// False if the same request was carried out before.
+    /// False if the request duplicates one that was already applied.
     pub appended: bool,
 }
 
-/// The events that a request leads to.
+/// The events that a request produces.
 pub(crate) type Decision = Result<Vec<Event>, Problem>;
 
-/// The trace of a request, and the place of its events in that trace. Without `cause`, nothing in the
-/// log is the cause: a request is not an event.
+/// The trace context of a request, and how its events attach to that trace. Without `cause`, the events have no
+/// cause in the log, because a request is not an event.
 #[derive(Clone, Copy)]
 struct Lineage<'a> {
     traceparent: Option<&'a str>,
@@ -62,7 +60,7 @@ struct Lineage<'a> {
 }
 
 impl Call<'_> {
-    /// Decides on the stored events, and appends what follows.
+    /// Makes a decision against the stored events and appends the resulting events.
     pub async fn carry_out<A, D>(
         &self,
         aggregate: &AggregateId,
@@ -75,8 +73,7 @@ impl Call<'_> {
         self.carry_out_as(None, aggregate, decide).await
     }
 
-    /// Decides like [`Self::carry_out`], for a request that has an id of its own. Its events name it as
-    /// their cause.
+    /// Like [`Self::carry_out`], for a request that has its own ID. Its events record that ID as their cause.
     pub async fn carry_out_as<A, D>(
         &self,
         request: Option<EventId>,
@@ -100,9 +97,9 @@ impl Call<'_> {
             .await
     }
 
-    /// Decides like [`Self::carry_out`], but begins with a guess of the stored events. `by` holds
-    /// the caller's `traceparent` and a cause. The cause tells these events from those of another
-    /// process that makes the same decision in the same instant.
+    /// Like [`Self::carry_out`], but starts from a guess of the stored events. `by` contains the caller's
+    /// `traceparent` and a cause. The cause distinguishes these events from those of another process that makes the
+    /// same decision at the same time.
     pub async fn carry_out_on<A, D>(
         &self,
         guess: History<A>,
@@ -147,7 +144,7 @@ impl Call<'_> {
         let outcome = match &decided {
             Ok(done) if done.appended => Outcome::Appended,
             Ok(_) => Outcome::Nothing,
-            // A fault prevented the decision, so none is counted.
+            // An error prevented the decision, so it is not counted.
             Err(problem) if problem.status >= 500 => return decided,
             Err(_) => Outcome::Rejected,
         };
@@ -158,7 +155,7 @@ impl Call<'_> {
 }
 
 impl Intake {
-    /// Loads the events of an aggregate. Fails if this binary does not understand all of them.
+    /// Loads the events of an aggregate. Fails if this binary does not support all of them.
     pub async fn load<A: Aggregate>(
         &self,
         aggregate: &AggregateId,
@@ -168,8 +165,8 @@ impl Intake {
         loaded.map_err(|error| self.refuse(&error))
     }
 
-    /// Does the same as a confirmed [`Self::load`], for an aggregate that is nearly always new.
-    /// Nothing is read if it does not exist.
+    /// Like a confirmed [`Self::load`], optimized for an aggregate that is almost always new. Reads nothing if it
+    /// does not exist.
     pub async fn load_if_there<A: Aggregate>(
         &self,
         aggregate: &AggregateId,
@@ -179,8 +176,8 @@ impl Intake {
         }
         let history = self.load(aggregate, Read::Confirmed).await?;
         if history.events.is_empty() {
-            // The log's guard does not find the events either, and would let the aggregate begin a
-            // second time.
+            // The log's concurrency check would also miss the events, and would let the aggregate be created
+            // twice.
             return Err(refusal::unread(aggregate));
         }
         Ok(history)
@@ -192,7 +189,7 @@ impl Intake {
         exists.map_err(|error| self.refuse(&error.into()))
     }
 
-    /// Brings a history up to the head that the leader has.
+    /// Updates a history to the leader's latest event.
     async fn catch_up<A: Aggregate>(
         &self,
         history: &mut History<A>,
@@ -211,7 +208,7 @@ impl Intake {
         refusal::load(error)
     }
 
-    /// Decides on a guess of the stored events, and appends what follows.
+    /// Makes a decision against a guess of the stored events and appends the resulting events.
     async fn decide<A, D>(
         &self,
         mut place: Place<'_>,
@@ -280,15 +277,14 @@ impl Intake {
             self.catch_up(&mut history, aggregate).await?;
             confirmed = true;
         }
-        tracing::warn!(%aggregate, rounds = ROUNDS_MAX, "others wrote first, every time");
+        tracing::warn!(%aggregate, rounds = ROUNDS_MAX, "giving up after repeated write conflicts");
         Err(Problem::new(
             Code::LogUnavailable,
-            "others write here at the same time, again and again: send the same request later",
+            "too many concurrent writes: retry the same request later",
         ))
     }
 
-    /// Returns true if all `events` are stored, and false if another event stands in the place of
-    /// one of them.
+    /// Returns true if all `events` were stored, and false if one of them conflicted with another writer's event.
     async fn store<A: Aggregate>(
         &self,
         history: &mut History<A>,

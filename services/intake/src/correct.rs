@@ -1,4 +1,4 @@
-//! `controlPlane.execution.correct`: an approver gives a step other inputs.
+//! `controlPlane.execution.correct`: an approver changes the inputs of a step.
 
 use contracts::{
     event::Event,
@@ -20,7 +20,11 @@ pub(crate) async fn correct(
     input: CorrectInput,
 ) -> Result<CorrectOutput, Problem> {
     if input.reason.trim().is_empty() {
-        return Err(one_finding("/reason", INVALID_VALUE, "say why".to_owned()));
+        return Err(one_finding(
+            "/reason",
+            INVALID_VALUE,
+            "a reason is required".to_owned(),
+        ));
     }
     let catalogue = call.intake.host.catalogue.confirmed_since(call.received);
     let catalogue = catalogue.await.map_err(|error| follow(&error))?;

@@ -1,6 +1,5 @@
-//! `POST /v1/events`: intents that come as `CloudEvents`, one at a time in structured or binary
-//! mode, or as a batch. The intent is stored before its event is answered. The same event sent
-//! again gives the same execution.
+//! `POST /v1/events`: accepts intents as `CloudEvents`, individually in structured or binary mode, or as a batch.
+//! The intent is stored before the response is sent. Resending an event returns the same execution.
 
 use std::sync::Arc;
 
@@ -46,14 +45,14 @@ use crate::{
     intent::{self, Once, Submitted},
 };
 
-/// Number of events of one batch that are stored at once.
+/// The number of events in a batch that are stored concurrently.
 const AT_ONCE: usize = 16;
 
-/// The trace of the request that brings an event.
+/// The trace context of the request that delivers an event.
 pub(crate) struct RequestTrace {
     pub traceparent: Option<String>,
     pub tracestate: Option<String>,
-    /// Set if the request has a span of its own and brings only this event.
+    /// Whether the request has its own span and delivers only this event.
     pub is_seen: bool,
 }
 
@@ -90,7 +89,7 @@ pub(crate) async fn take(
     Ok(created(&submitted))
 }
 
-/// Reads a single event, which must be an object.
+/// Parses a single event, which must be an object.
 pub(crate) fn one(sent: Value) -> Result<Event, Problem> {
     let Value::Object(event) = sent else {
         return Err(Problem::of(Code::InvalidJson));
@@ -98,7 +97,7 @@ pub(crate) fn one(sent: Value) -> Result<Event, Problem> {
     cloud_event::structured(event).map_err(invalid)
 }
 
-/// Carries out what the event asks for, like a call of `intent.submit`.
+/// Submits the event's intent, like a call to `intent.submit`.
 pub(crate) async fn submit(
     intake: &Intake,
     principal: &Principal,
@@ -109,7 +108,7 @@ pub(crate) async fn submit(
         return Err(Problem::of(Code::InvalidJson));
     };
     principal.authorise(OPERATION.entry(), &data)?;
-    // The trace of the event counts first, if it has one.
+    // The event's own trace context takes precedence.
     let own = |name| event.extension(name).map(ToString::to_string);
     let (traceparent, tracestate) = match own(TRACEPARENT) {
         Some(parent) if is_well_formed(&parent) => {
@@ -144,7 +143,7 @@ pub(crate) async fn submit(
     submitted.map_err(|problem| within("/data", problem))
 }
 
-/// An event of a batch that was accepted.
+/// An accepted event in a batch.
 #[derive(Serialize)]
 struct Taken {
     source: String,
@@ -162,11 +161,13 @@ async fn batch(
     let Value::Array(events) = sent else {
         return Err(Problem::new(
             Code::InvalidJson,
-            "a batch is an array of events",
+            "a batch must be an array of events",
         ));
     };
     if events.len() > BATCH_MAX {
-        let detail = format!("a batch has at most {BATCH_MAX} events; send several");
+        let detail = format!(
+            "a batch can contain at most {BATCH_MAX} events: split it into smaller batches"
+        );
         return Err(Problem::new(Code::BodyTooLarge, detail));
     }
     let taking = events.into_iter().map(async |sent| {
@@ -186,7 +187,7 @@ async fn batch(
     for (index, outcome) in outcomes.into_iter().enumerate() {
         match outcome {
             Ok(taken) => items.push(taken),
-            // The fault is temporary, so the whole batch may be sent again.
+            // The error is transient, so the caller can retry the whole batch.
             Err(problem) if is_passing(&problem) => return Err(problem),
             Err(problem) => findings.extend(within(&format!("/{index}"), found(problem)).findings),
         }
@@ -198,12 +199,12 @@ async fn batch(
     }
 }
 
-/// Returns whether the same request may succeed a little later.
+/// Returns whether the error is transient, so that a retry may succeed.
 pub(crate) fn is_passing(problem: &Problem) -> bool {
     matches!(problem.status, 429 | 500..)
 }
 
-/// Returns the problem with at least one finding.
+/// Ensures that the problem has at least one finding.
 fn found(problem: Problem) -> Problem {
     if problem.findings.is_empty() {
         let one = finding(String::new(), problem.code.as_str(), problem.detail.clone());
@@ -212,7 +213,7 @@ fn found(problem: Problem) -> Problem {
     problem
 }
 
-/// Returns the same problem, about a part of the request.
+/// Prefixes the paths of the problem's findings with `path`.
 fn within(path: &str, problem: Problem) -> Problem {
     let findings = problem.findings.iter().map(|found| Finding {
         path: format!("{path}{}", found.path),
@@ -222,7 +223,7 @@ fn within(path: &str, problem: Problem) -> Problem {
     if findings.is_empty() {
         return problem;
     }
-    // The detail names the paths of the findings, so it is written anew.
+    // The detail includes the paths of the findings, so it must be regenerated.
     let detail = if problem.code == Code::InvalidInput {
         invalid(findings.clone()).detail
     } else {

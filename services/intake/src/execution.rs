@@ -35,7 +35,7 @@ struct Begun {
     at: Timestamp,
 }
 
-/// The last run, or the end of an execution that is only observed.
+/// Returns the latest run, or the completion of an observe-only execution.
 fn begun(history: &History<Execution>) -> Option<Begun> {
     history.last(|event| {
         if let Event::ExecutionStarted(started) = event {
@@ -62,7 +62,7 @@ fn started(history: &History<Execution>) -> Outcome<StartOutput> {
         Execution::NeverReceived => return None,
     };
     let begun = begun(history);
-    // A run that failed may be followed by another, which is the one to wait for.
+    // A failed run may be followed by another run. In that case, wait for the new one.
     let runs = known.run_id() == begun.as_ref().map(|run| run.run_id) && !awaits_run(known);
     match begun {
         Some(Begun { run_id, at, .. }) if runs => Some(Ok(StartOutput {
@@ -99,7 +99,7 @@ pub(crate) async fn approve(
         intake::approve(known, &ballot, note, now)
     })
     .await?;
-    // The vote stands, whether this request or an earlier one stored it.
+    // The vote is recorded, whether by this request or an earlier one.
     let vote = done.history.last(|event| {
         let Event::ExecutionApproved(vote) = event else {
             return None;
@@ -213,10 +213,10 @@ pub(crate) fn status(history: &History<Execution>) -> Status {
     history.state().status().unwrap_or(Status::Received)
 }
 
-/// The answer if the events do not show something that their fold contains.
+/// Returns the error for events that lack something their folded state contains.
 pub(crate) fn unrecorded() -> Problem {
     Problem::new(
         Code::Internal,
-        "the events do not show what their fold says",
+        "the stored events are inconsistent with their folded state",
     )
 }

@@ -1,4 +1,4 @@
-//! The events of one aggregate and their fold, for decisions that look back at single events.
+//! The events of one aggregate and their folded state, for decisions that inspect individual past events.
 
 use contracts::{
     event::Event,
@@ -22,7 +22,7 @@ pub(crate) struct History<A> {
 }
 
 impl<A: Aggregate> History<A> {
-    /// The history of an aggregate that has no events.
+    /// Returns the history of an aggregate with no events.
     pub fn empty(host: &Host) -> Self {
         Self {
             tracked: Tracked::absent(host),
@@ -31,7 +31,7 @@ impl<A: Aggregate> History<A> {
         }
     }
 
-    /// Reads the whole history. Fails if this binary does not understand all of it.
+    /// Loads the full history. Fails if this binary does not support all of its events.
     pub async fn load(host: &Host, aggregate: &AggregateId, read: Read) -> Result<Self, LoadError> {
         let mut history = Self::empty(host);
         let events = history.tracked.load(host, aggregate, read).await?;
@@ -39,7 +39,7 @@ impl<A: Aggregate> History<A> {
         Ok(history)
     }
 
-    /// Reads the events that were stored since, up to the head that the leader has.
+    /// Reads newer events, up to the leader's latest.
     pub async fn catch_up(
         &mut self,
         host: &Host,
@@ -57,14 +57,14 @@ impl<A: Aggregate> History<A> {
         Ok(())
     }
 
-    /// Stores the next event.
+    /// Appends the next event to the log.
     pub async fn append(&mut self, writer: &Writer<'_>, event: Event) -> Result<(), WriteError> {
         let stored = self.tracked.append(writer, event).await?;
         self.note([stored]);
         Ok(())
     }
 
-    /// Adds the next stored event.
+    /// Applies the next event, which is already stored.
     pub fn push(&mut self, position: Position, recorded: Recorded) {
         self.tracked.evolve(&recorded);
         self.note([(position, recorded)]);
@@ -85,13 +85,13 @@ impl<A: Aggregate> History<A> {
         &self.tracked
     }
 
-    /// The position of the last event.
+    /// Returns the position of the last event.
     pub fn position(&self) -> Positions {
         self.position
             .map_or_else(Positions::beginning, Positions::from)
     }
 
-    /// The last event that `pick` picks.
+    /// Returns the result of `pick` for the last event that it matches.
     pub fn last<'a, T>(&'a self, pick: impl Fn(&'a Event) -> Option<T>) -> Option<T> {
         self.events
             .iter()

@@ -41,7 +41,7 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
     if let Some(pace) = input.per_second
         && !(1..=PER_SECOND_MAX).contains(&pace)
     {
-        let message = format!("use 1 to {PER_SECOND_MAX}");
+        let message = format!("must be between 1 and {PER_SECOND_MAX}");
         return Err(one_finding("/perSecond", INVALID_VALUE, message));
     }
     let aggregate = AggregateId::hold(call.principal.workspace.clone(), &input.scope);
@@ -60,8 +60,8 @@ pub(crate) async fn lift(call: &Call<'_>, input: LiftInput) -> Result<LiftOutput
     })
 }
 
-/// Refuses a hold that covers nothing that is installed. On a bad day a slip of the pen must not look
-/// like safety.
+/// Rejects a hold that matches nothing installed, so that a typo during an emergency cannot give a false sense of
+/// safety.
 async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Problem> {
     let workspace = &call.principal.workspace;
     let catalogue = || async {
@@ -85,7 +85,9 @@ async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Prob
             let is_known = covered
                 .flat_map(|it| catalogue.usable(it))
                 .any(|it| it.publisher == *id);
-            let message = format!("no installed skill is by `{id}`: `skill.list` names publishers");
+            let message = format!(
+                "no installed skill has publisher `{id}`: use `skill.list` to list publishers"
+            );
             is_known
                 .then_some(())
                 .ok_or_else(|| one_finding("/scope", INVALID_VALUE, message))
@@ -95,7 +97,7 @@ async fn covers_something(call: &Call<'_>, scope: &HoldScope) -> Result<(), Prob
 
 fn short(reason: Option<&str>) -> Result<(), Problem> {
     if reason.is_some_and(|reason| reason.chars().count() > REASON_CHARS_MAX) {
-        let message = format!("use at most {REASON_CHARS_MAX} characters");
+        let message = format!("must be at most {REASON_CHARS_MAX} characters");
         return Err(one_finding("/reason", INVALID_VALUE, message));
     }
     Ok(())

@@ -1,13 +1,12 @@
-//! The durable inboxes. Intents that were published as `CloudEvents` wait on the broker until
-//! intake takes them, even while no intake runs. A message is acknowledged once its intent is
-//! stored, or once it is refused and the refusal is stored. After a temporary fault it is tried
-//! again.
+//! Durable inboxes. The broker retains intents published as `CloudEvents` until intake consumes them, even while
+//! intake is down. A message is acknowledged once its intent or its rejection is stored. It is retried after a
+//! transient error.
 //!
-//! Each workspace has an inbox of its own, and intake opens a connection for each. A message that
-//! ends its connection therefore does not hold up other workspaces.
+//! Each workspace has its own inbox and connection, so a message that breaks the connection does not block other
+//! workspaces.
 //!
-//! INVARIANT: the broker lets a principal publish on its own subject and nowhere else, so the
-//! subject identifies the sender. If the broker asks nobody for a password, nothing is taken.
+//! INVARIANT: the broker lets a principal publish only on its own subject, so the subject identifies the sender. If
+//! the broker does not require authentication, nothing is consumed.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -44,22 +43,22 @@ use crate::{
     event::{self, RequestTrace},
 };
 
-/// Number of messages that are worked on at once, for all workspaces and for one. As many messages
-/// of one workspace may wait in this process.
+/// The number of messages processed concurrently, in total and per workspace. The same per-workspace limit applies
+/// to messages waiting in this process.
 const AT_ONCE: usize = 64;
 const OF_ONE_AT_ONCE: usize = 32;
 
-/// Shortest and longest delay before a message is tried again after a temporary fault.
+/// The minimum and maximum retry delay after a transient error.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 
-/// Delay before a connection that has ended is opened again.
+/// The delay before reopening a closed connection.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// The time between two looks for new workspaces and new inboxes, because nothing announces them.
+/// The polling interval for new workspaces and inboxes, which are not announced.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(15);
 
-/// Takes published intents until shutdown. Without `options` it only waits for the shutdown.
+/// Consumes published intents until shutdown. Without `options`, only waits for shutdown.
 pub(crate) async fn run(
     options: Option<ConnectOptions>,
     intake: Arc<Intake>,
@@ -82,8 +81,8 @@ pub(crate) async fn run(
         room: Semaphore::new(AT_ONCE),
         intake,
     });
-    // The inbox of a workspace is read until shutdown, even if all its principals have gone.
-    // Messages that wait there are refused with a reason.
+    // A workspace's inbox is consumed until shutdown, even if all of its principals are removed. Their remaining
+    // messages are rejected with a reason.
     let mut taken = BTreeSet::new();
     let mut taking = JoinSet::new();
     loop {
@@ -103,7 +102,7 @@ pub(crate) async fn run(
     Ok(())
 }
 
-/// The parts that all inboxes share.
+/// State shared by all inboxes.
 struct Shared {
     options: ConnectOptions,
     intake: Arc<Intake>,
@@ -112,19 +111,19 @@ struct Shared {
     room: Semaphore,
 }
 
-/// The messages held for each workspace. They are reported as one number.
+/// The messages held for each workspace, which are reported as one total.
 #[derive(Default)]
 struct Held(Mutex<BTreeMap<WorkspaceId, OfOne>>);
 
 struct OfOne {
     unanswered: Unanswered,
-    /// The number that the broker reported last.
+    /// The pending count that the broker last reported.
     pending: u64,
 }
 
 impl Held {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<WorkspaceId, OfOne>> {
-        // A panic cannot leave the map half written.
+        // A panic cannot leave the map partially updated.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -132,7 +131,7 @@ impl Held {
         self.lock().values().map(|held| (held.unanswered)()).sum()
     }
 
-    /// Returns the delivery with the number of messages that are pending for all workspaces.
+    /// Returns the delivery with its pending count replaced by the total for all workspaces.
     fn with_all_pending(&self, workspace: &WorkspaceId, delivery: Delivery) -> Delivery {
         let mut held = self.lock();
         if let (Some(own), Some(pending)) = (held.get_mut(workspace), delivery.pending) {
@@ -147,7 +146,7 @@ impl Held {
 }
 
 impl Shared {
-    /// Takes the published intents of a workspace until shutdown.
+    /// Consumes the published intents of a workspace until shutdown.
     async fn take_all(self: Arc<Self>, workspace: WorkspaceId) {
         let shutdown = &self.intake.host.shutdown;
         let mut is_missing = false;
@@ -157,23 +156,22 @@ impl Shared {
             let after = match served {
                 Ok(()) if shutdown.is_cancelled() => return,
                 Ok(()) => {
-                    tracing::error!(%workspace, "the connection for the inbox has ended");
+                    tracing::error!(%workspace, "the inbox connection was closed");
                     AGAIN_AFTER
                 }
                 Err(error) if is_of_missing(&error) => {
-                    // The principals of the workspace may not be users of the broker. It needs no
-                    // inbox then.
+                    // The workspace needs no inbox if its principals are not broker users.
                     if !is_missing {
                         tracing::warn!(
                             %workspace,
-                            "has no inbox: `controlplane install --principals` makes one"
+                            "the workspace has no inbox: create it with `controlplane install --principals`"
                         );
                     }
                     is_missing = true;
                     LOOK_AGAIN_AFTER
                 }
                 Err(error) => {
-                    tracing::error!(%workspace, "the inbox is not taken from: {error:#}");
+                    tracing::error!(%workspace, "cannot consume from the inbox: {error:#}");
                     AGAIN_AFTER
                 }
             };
@@ -189,7 +187,7 @@ impl Shared {
         let inbox = Arc::new(Inbox::open(&self.options, workspace.clone()).await?);
         anyhow::ensure!(
             inbox.has_users(),
-            "this broker asks nobody for a password, so a subject does not say who asks"
+            "the broker does not require authentication, so a subject cannot identify the sender"
         );
         let mut losses = inbox.losses();
         take_out_unread(intake, &inbox).await?;
@@ -199,7 +197,7 @@ impl Shared {
             pending: 0,
         };
         self.held.lock().insert(workspace.clone(), of_one);
-        tracing::info!(%workspace, "takes intents from the inbox");
+        tracing::info!(%workspace, "consuming intents from the inbox");
         let mut working = JoinSet::new();
         let shutdown = &intake.host.shutdown;
         loop {
@@ -225,7 +223,7 @@ impl Shared {
                 }
             }
         }
-        // Messages in progress are acknowledged, and all others are given back.
+        // Acknowledge in-flight messages and return all others to the broker.
         while working.join_next().await.is_some() {}
         letters.stop().await?;
         inbox.close().await;
@@ -237,7 +235,7 @@ fn is_of_missing(error: &anyhow::Error) -> bool {
     matches!(error.downcast_ref(), Some(ConnectError::Missing { .. }))
 }
 
-/// Removes messages that no client can read, because each delivery of one would end the connection.
+/// Removes messages that no client can parse, because every delivery of one would close the connection.
 async fn take_out_unread(intake: &Intake, inbox: &Inbox) -> anyhow::Result<()> {
     for unread in inbox.unread().await? {
         keep(
@@ -256,8 +254,7 @@ async fn take_out_unread(intake: &Intake, inbox: &Inbox) -> anyhow::Result<()> {
 fn invalid_headers() -> Problem {
     Problem::new(
         Code::InvalidInput,
-        "its headers cannot be read: names of visible ASCII, values in UTF-8 without control \
-         characters",
+        "invalid message headers: names must be visible ASCII, and values must be UTF-8 without control characters",
     )
 }
 
@@ -273,15 +270,15 @@ async fn keep(
         subject = raw.subject,
         sequence,
         code = %problem.code,
-        "a message of the inbox is refused"
+        "inbox message rejected"
     );
     let refusal = Refusal::of(sequence, raw, problem, intake.host.now());
     inbox.keep(&refusal).await
 }
 
-/// The number of times that a message of an unknown sender is tried, because the broker may know a
-/// principal a little sooner than intake does. The second limit is for internal faults, which may
-/// or may not pass.
+/// The maximum number of delivery attempts for a message from an unknown sender, because the broker may learn of a
+/// principal shortly before intake does. The second limit is for internal errors, which may or may not be
+/// transient.
 const TRIED_UNKNOWN: u64 = 7;
 const TRIED_INTERNAL: u64 = 30;
 
@@ -316,32 +313,32 @@ impl Worker {
                     .unwrap_or(u32::MAX)
                     .min(10);
                 let wait = RETRY_AFTER.saturating_mul(1 << times.saturating_sub(1));
-                tracing::debug!(code = %problem.code, times, "a message is tried again later");
+                tracing::debug!(code = %problem.code, times, "inbox message will be retried");
                 handle.retry_later(wait.min(RETRY_AFTER_MAX)).await
             }
             Err(problem) => match keep(intake, &self.inbox, *sequence, raw, problem).await {
                 Ok(()) => handle.ack().await,
                 Err(error) => {
-                    tracing::warn!(reason = chain(&error), "a refusal cannot be kept yet");
+                    tracing::warn!(reason = chain(&error), "cannot store the rejection yet");
                     handle.retry_later(RETRY_AFTER).await
                 }
             },
         };
         if let Err(error) = settled {
-            // The message comes again, which is harmless.
-            tracing::debug!(reason = chain(&error), "an acknowledgement was not sent");
+            // The message will be redelivered, which is harmless.
+            tracing::debug!(reason = chain(&error), "failed to send an acknowledgment");
         }
     }
 
     async fn submit(&self, raw: &Raw) -> Result<(), Problem> {
-        let (workspace, principal) = sender(&raw.subject)
-            .ok_or_else(|| Problem::new(Code::NotFound, "the subject names no principal"))?;
+        let (workspace, principal) = sender(&raw.subject).ok_or_else(|| {
+            Problem::new(Code::NotFound, "the subject does not identify a principal")
+        })?;
         let intake = &self.shared.intake;
         let door = &intake.door;
         let vouched = door.named(&workspace, &principal).ok_or_else(|| {
             let detail = format!(
-                "`{principal}` of workspace `{workspace}` has no credential that is valid: ask \
-                 who administers them"
+                "`{principal}` in workspace `{workspace}` has no valid credential: contact your administrator"
             );
             Problem::new(Code::Unauthenticated, detail)
         })?;
@@ -361,9 +358,9 @@ impl Worker {
     }
 }
 
-/// A message without headers is an event in structured mode.
+/// Parses a message as an event. A message without headers is in structured mode.
 fn read(raw: &Raw) -> Result<cloudevents::Event, Problem> {
-    // The client library parses some invalid headers. They must get the same result as in `take_out_unread`.
+    // The client library accepts some invalid headers. They must produce the same result as in `take_out_unread`.
     if !(raw.headers.iter()).all(|(name, value)| is_valid_header(name, value)) {
         return Err(invalid_headers());
     }
@@ -379,7 +376,7 @@ fn read(raw: &Raw) -> Result<cloudevents::Event, Problem> {
     match kind.as_deref() {
         Some(BATCH) => Err(Problem::new(
             Code::UnsupportedMediaType,
-            "a message holds one event; send a batch over HTTP",
+            "a message can contain only one event: send batches over HTTP",
         )),
         Some(STRUCTURED) => event::one(Value::Object(data()?)),
         Some("application/json") | None if is_binary => {

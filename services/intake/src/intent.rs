@@ -1,4 +1,4 @@
-//! `controlPlane.intent.submit`: an intent becomes an execution.
+//! `controlPlane.intent.submit`: creates an execution from an intent.
 
 use contracts::{
     ids::{EventId, ExecutionId},
@@ -25,15 +25,15 @@ use telemetry::{
 
 use crate::{call::Call, history::History, refusal::Rejected, repeat};
 
-/// The longest idempotency key. Two UUIDs and a name fit, but a body does not.
+/// The maximum length of an idempotency key: enough for two UUIDs and a name, but not for a request body.
 const KEY_CHARS_MAX: usize = 255;
 
 pub(crate) struct Submitted {
     pub output: SubmitOutput,
-    /// False if the same intent was submitted before, under the same key.
+    /// False if the same intent was already submitted with the same key.
     pub is_new: bool,
-    /// The trace that this request has begun because its caller sent none. The request is the
-    /// parent span of the first event.
+    /// The trace that this request started because the caller sent none. The request is the parent span of the
+    /// first event.
     pub began: Option<String>,
 }
 
@@ -55,12 +55,12 @@ pub(crate) async fn submit(
     if input.workspace_id != *workspace {
         return Err(Problem::new(
             Code::WorkspaceMismatch,
-            format!("the credential is for workspace `{workspace}`: name that one"),
+            format!("the credential belongs to workspace `{workspace}`: specify that workspace"),
         ));
     }
     let actor = call.acting(input.actor_id.as_ref())?;
     if input.text.len() > TEXT_BYTES_MAX {
-        let message = format!("at most {TEXT_BYTES_MAX} bytes");
+        let message = format!("must be at most {TEXT_BYTES_MAX} bytes");
         return Err(one_finding("/text", INVALID_VALUE, message));
     }
     let submission = Submission {
@@ -88,8 +88,8 @@ pub(crate) async fn submit(
     }
 }
 
-/// Stores the intent as execution `id`. If the id `is_derived` from the request, the execution may exist
-/// already.
+/// Stores the intent as execution `id`. If the ID is derived from the request (`is_derived`), the execution may
+/// already exist.
 pub(crate) async fn store(
     call: &Call<'_>,
     id: ExecutionId,
@@ -108,17 +108,17 @@ pub(crate) async fn store(
         .admit(call.intake.host.journal.as_ref())
         .await?;
     let aggregate = AggregateId::execution(workspace.clone(), id);
-    // The event is almost always the first one, so nothing is read. If it is not, the append fails.
-    // Only a submission with a key can meet an existing execution. The log's guard may miss such an
-    // execution, so its existence is checked first.
+    // The event is almost always the first, so nothing is read; if it is not, the append fails. Only a submission
+    // with a key can match an existing execution. The log's concurrency check may miss that execution, so check
+    // for it first.
     let guess: History<Execution> = if is_derived {
         call.intake.load_if_there(&aggregate).await?
     } else {
         History::empty(&call.intake.host)
     };
-    // Two processes may create the same event under one key in the same millisecond. Each would
-    // take the stored event for its own, and both would say that they began the execution. The id
-    // of the process keeps the two events apart.
+    // Two processes may create identical events for one key in the same millisecond. Each would mistake the stored
+    // event for its own, and both would report that they created the execution. The process ID makes the two
+    // events differ.
     let process = is_derived.then(|| EventId::of(call.intake.host.incarnation.uuid()));
     let by = (Some(traceparent.as_str()), process);
     let done = call
@@ -126,11 +126,11 @@ pub(crate) async fn store(
             let events =
                 intake::submit(history.state(), id, submission, now).map_err(Rejected::problem)?;
             match submission.deadline_at {
-                // An intent that was accepted in time stays accepted when it is sent again later.
+                // An intent accepted before its deadline stays accepted if it is resent after the deadline.
                 Some(deadline) if !events.is_empty() && deadline <= now => Err(one_finding(
                     "/deadlineAt",
                     INVALID_VALUE,
-                    "this instant has passed".to_owned(),
+                    "must be in the future".to_owned(),
                 )),
                 Some(_) | None => Ok(events),
             }
@@ -143,7 +143,7 @@ pub(crate) async fn store(
     })
 }
 
-/// The response to the submission that began this history.
+/// Returns the response to the submission that created this execution.
 pub(crate) fn output(
     history: &History<Execution>,
     id: ExecutionId,
@@ -159,7 +159,7 @@ pub(crate) fn output(
     })
 }
 
-/// The idempotency key that the caller sent in a header.
+/// Returns the idempotency key from the request headers.
 pub(crate) fn once<'a>(call: &Call<'a>) -> Result<Option<Once<'a>>, Problem> {
     const HEADER: &str = "idempotency-key";
     if !call.headers.contains_key(HEADER) {
@@ -179,8 +179,8 @@ pub(crate) fn once<'a>(call: &Call<'a>) -> Result<Option<Once<'a>>, Problem> {
         .ok_or_else(|| Problem::of(Code::InvalidIdempotencyKey))
 }
 
-/// Returns the caller's `traceparent`, or else one with the trace id of the body, or else one that
-/// is derived from the execution's id. Malformed ids are ignored and are not a fault.
+/// Returns the caller's `traceparent`. Falls back to the trace ID in the body, and then to one derived from the
+/// execution ID. Malformed IDs are ignored without an error.
 pub(crate) fn traceparent(call: &Call<'_>, trace_id: Option<&str>, id: ExecutionId) -> String {
     let derived = trace::traceparent(call.traceparent(), id);
     if call.traceparent().is_some() {

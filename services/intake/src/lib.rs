@@ -1,27 +1,24 @@
-//! Intake turns requests from outside into events, or refuses them with a code.
+//! Intake converts external requests to events, or rejects them with an error code.
 //!
-//! The decisions are made in `domain::execution::intake`, `domain::skill` and `domain::policy`.
-//! This crate determines who may ask, on which fold a request is decided, and how it is answered.
-//! Nothing is answered before it is stored, and nothing is refused on a fold that was not
-//! confirmed.
+//! Decisions are made in `domain::execution::intake`, `domain::skill` and `domain::policy`. This crate authorizes
+//! requests, selects the state that they are decided against, and builds the responses. A response is sent only
+//! after its events are stored, and a request is rejected only on confirmed state.
 //!
-//! Deliberately absent: queries, which the projector serves, and calls to other services. If
-//! another service gives the answer, intake appends the request and follows the aggregate until the
-//! outcome is stored.
+//! By design, intake serves no queries (the projector does) and calls no other services. If another service
+//! produces the result, intake appends the request and watches the aggregate until the outcome is stored.
 //!
-//! * [`api`]: turns HTTP requests into commands
-//! * [`call`], [`answer`]: what a command is given, and how it is answered
-//! * [`backlog`]: limits how many executions may wait to be begun
+//! * [`api`]: converts HTTP requests to commands
+//! * [`call`], [`answer`]: the request context and the response of a command
+//! * [`backlog`]: limits the number of executions waiting to start
 //! * `size`: which parts of a request may be large
-//! * [`commit`]: loads, decides and appends, and decides again after a conflict
-//! * [`history`]: the events of one aggregate, with their fold
-//! * [`queue`]: lets requests for one aggregate wait for each other
+//! * [`commit`]: loads, decides and appends, retrying after a conflict
+//! * [`history`]: the events of one aggregate and their folded state
+//! * [`queue`]: serializes requests for the same aggregate
 //! * [`outcome`]: waits for events that another service will append
-//! * [`event`], [`cloud_event`]: intents that come as `CloudEvents`; [`inbox`]: those that wait
-//!   on the broker until they are taken
-//! * [`intent`], [`plan`], [`execution`], [`run`], [`resolve`], [`correct`], [`message`], [`many`],
-//!   [`step`], [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`]: the commands
-//! * [`refusal`]: turns rejections and failures into answers
+//! * [`event`], [`cloud_event`]: intents sent as `CloudEvents`; [`inbox`]: those queued on the broker
+//! * [`intent`], [`plan`], [`execution`], [`run`], [`resolve`], [`correct`], [`message`], [`many`], [`step`],
+//!   [`skill`], [`policy`], [`incident`], [`notice`], [`hold`], [`schedule`]: the commands
+//! * [`refusal`]: converts rejections and failures to responses
 
 mod answer;
 mod api;
@@ -72,16 +69,15 @@ use tokio::sync::Semaphore;
 
 use self::{backlog::Backlog, queue::Queue};
 
-/// The longest time that a command waits for another service's outcome before it says that it is
-/// pending.
+/// How long a command waits for another service's outcome before reporting it as pending.
 pub const OUTCOME_WITHIN: Duration = Duration::from_secs(10);
 
-/// Number of outcomes that are awaited at once, because each needs a consumer on the broker.
-/// Further requests wait for a free place, but no longer than for an outcome.
+/// The maximum number of outcomes awaited concurrently, limited because each needs a consumer on the broker.
+/// Additional requests wait for a free slot, up to the outcome timeout.
 const WAITS_MAX: usize = 256;
 
 /// Starts intake.
-#[expect(clippy::unused_async, reason = "the signature that every service has")]
+#[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let principals = Principals::configured(&config)?;
     let door = Door::new(principals, Limits::default(), Arc::clone(&host.ambient));
@@ -105,7 +101,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     })
 }
 
-/// The commands over HTTP.
+/// Returns the HTTP routes for commands.
 pub fn routes(
     host: Arc<Host>,
     door: Arc<Door>,
@@ -115,7 +111,7 @@ pub fn routes(
     with_schedules(host, door, outcome_within, waiting_max).0
 }
 
-/// The commands over HTTP, and the work that submits what is scheduled.
+/// Returns the HTTP routes for commands, and the task that submits scheduled intents.
 pub fn with_schedules(
     host: Arc<Host>,
     door: Arc<Door>,
@@ -131,7 +127,7 @@ fn served(intake: &Arc<Intake>) -> Router {
     seen(api::routes(Arc::clone(intake)), &intake.host)
 }
 
-/// The state that all commands share.
+/// State shared by all commands.
 struct Intake {
     host: Arc<Host>,
     door: Arc<Door>,

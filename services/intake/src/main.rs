@@ -1,4 +1,4 @@
-//! Intake as a process.
+//! The intake executable.
 
 use std::process::ExitCode;
 
