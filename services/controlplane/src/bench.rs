@@ -1,18 +1,16 @@
-//! `bench`: measures what an execution takes on this machine. The same run also measures the bare
-//! traffic: the same messages, without any work of the services. Every figure can therefore be read
-//! as a ratio.
+//! `bench`: measures the cost of an execution on this machine. The same run also measures a baseline (the floor):
+//! the same broker messages without any service logic. Every figure can therefore be read as a ratio.
 //!
-//! The services are the usual ones, on a broker of their own. Only one thing is done for the sake
-//! of the measurement: submissions go to intake itself and not through the gateway of `up`, which
-//! only stands for what a cluster has in its place.
+//! The regular services run on a dedicated broker. The only concession to the benchmark is that submissions go
+//! directly to intake. They bypass the gateway of `up`, which is only a stand-in for a cluster's ingress.
 //!
-//! The crate `bench` has the bare traffic and the figures. This module brings up what is measured.
+//! The `bench` crate implements the baseline and the statistics. This module starts the processes under test.
 //!
-//! * [`conditions`]: the conditions of a measurement, as they are typed
-//! * [`load`]: submits executions, so many at once or so many a second, and follows each to its end
-//! * [`bare`], [`worker`]: the processes of the bare traffic, and the worker
-//! * [`cluster`]: a broker of three servers
-//! * [`compare`]: two reports side by side
+//! * [`conditions`]: the command-line options of a benchmark
+//! * [`load`]: submits executions at a fixed concurrency or rate and tracks each to completion
+//! * [`bare`], [`worker`]: the baseline processes and the worker
+//! * [`cluster`]: a three-server broker
+//! * [`compare`]: compares two reports
 
 mod bare;
 mod cluster;
@@ -73,14 +71,14 @@ pub struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// Measure the bare traffic only
+    /// Measure only the baseline: the same broker traffic without the services
     Floor(Box<OnlyFloor>),
-    /// What is otherwise in the second of two reports that `bench --json` has written
+    /// Compare two reports written by `bench --json`
     Compare { before: PathBuf, after: PathBuf },
-    /// A process of the bare traffic
+    /// Run one of the baseline processes
     #[command(hide = true)]
     Part(PartArgs),
-    /// A process that serves the skill
+    /// Run the worker that serves the benchmark skill
     #[command(hide = true)]
     Worker(WorkerArgs),
 }
@@ -89,22 +87,22 @@ enum Command {
 struct Run {
     #[command(flatten)]
     conditions: Conditions,
-    /// Submit so many a second, however long they take, instead of so many at once
+    /// Submit this many executions per second, regardless of latency, instead of using a fixed concurrency
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: Option<u32>,
-    /// Events that are in the log before anything is measured, of executions that ran
+    /// Run executions until the log contains this many events before measuring
     #[arg(long, value_name = "EVENTS", default_value_t = 0)]
     prefill: u64,
-    /// Leave the bare traffic out
+    /// Skip the baseline measurement
     #[arg(long)]
     no_floor: bool,
-    /// Of the bare traffic alone; else as services have theirs, on disk.
+    /// Set only by `bench floor`. Otherwise consumer state is on disk, as it is for the services.
     #[arg(skip)]
     consumer_state: Option<ConsumerState>,
 }
 
 impl Run {
-    /// The bare traffic under the same conditions, of executions with these events.
+    /// Returns the baseline traffic pattern for executions with these events, under the same conditions.
     fn pattern(&self, events: Vec<PatternEvent>) -> Pattern {
         let conditions = &self.conditions;
         Pattern {
@@ -116,7 +114,7 @@ impl Run {
         }
     }
 
-    /// The conditions as the report names them.
+    /// Returns the conditions in the form used by the report.
     fn reported(&self, over: Over, at_first: LogSize) -> report::Conditions {
         let conditions = &self.conditions;
         let machine = Machine::now();
@@ -147,7 +145,7 @@ impl Run {
 struct OnlyFloor {
     #[command(flatten)]
     conditions: Conditions,
-    /// Where the broker keeps what consumers have acknowledged
+    /// Where the broker stores consumer acknowledgments
     #[arg(long, value_enum, default_value_t = ConsumerState::File)]
     consumer_state: ConsumerState,
 }
@@ -172,15 +170,14 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         Some(Command::Worker(args)) => return Ok(worker_process::run(args, WORKER).await?),
     };
     let stop = Stop::on_signals()?;
-    // The measurement has a new directory, which is removed at the end, and never that of a control
-    // plane.
+    // Always use a new directory that is removed afterwards, never an existing control plane's.
     let mut temporary = tempfile::Builder::new();
     let temporary = temporary.prefix("control-plane-bench-");
     let temporary = match &run.conditions.data {
         Some(data) => fs::create_dir_all(data).and_then(|()| temporary.tempdir_in(data)),
         None => temporary.tempdir(),
     };
-    let temporary = temporary.context("cannot make a temporary directory")?;
+    let temporary = temporary.context("cannot create a temporary directory")?;
     let directory = Directory::open(&temporary.path().join("data"))?;
     let mut stage = Stage {
         screen: global.screen(),
@@ -197,7 +194,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The directory and the processes of a measurement.
+/// The directory and child processes of a benchmark run.
 struct Stage {
     screen: Screen,
     directory: Directory,
@@ -310,7 +307,7 @@ impl Stage {
         load.caught_up().await
     }
 
-    /// Makes several principals, because each has a limit of requests a second.
+    /// Creates several principals, because requests are rate-limited per principal.
     fn submitters(&self) -> Result<Vec<Identity>, Failure> {
         const SUBMITTERS: usize = 8;
         let workspace = workspace()?;
@@ -339,7 +336,7 @@ impl Stage {
         }
         let bytes = serde_json::to_vec_pretty(&document).map_err(anyhow::Error::new)?;
         write_private(&self.directory.principals(), &bytes)
-            .context("cannot write the principals")?;
+            .context("cannot write the principals file")?;
         Ok(submitters)
     }
 
@@ -375,8 +372,8 @@ fn up_args(conditions: &Conditions, data: &Path) -> Result<up::Args, Failure> {
     })
 }
 
-/// A context with the addresses of the services themselves. The gateway runs in this process, which
-/// also submits.
+/// Returns a context that addresses the services directly. The gateway runs in this process, which also generates
+/// the load.
 fn beside_the_gateway(plane: &Plane) -> Context {
     let at = |service: Service| {
         let metrics = plane.metrics.get(&service)?;

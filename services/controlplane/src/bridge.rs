@@ -1,4 +1,4 @@
-//! `bridge`: serves skills by calling tools that exist already.
+//! `bridge`: serves skills by calling existing tools.
 
 use std::{fs, path::PathBuf};
 
@@ -15,10 +15,10 @@ use crate::{
     up::Stop,
 };
 
-/// The log line that says that a bridge serves.
+/// The log line that signals that the bridge is ready.
 pub const READY: &str = "the bridge serves";
 
-/// The lines that a bridge logs. The client of MCP would tell all that a server says of itself.
+/// The bridge's log filter. At `info`, the MCP client would log each server's entire self-description.
 const LOGGED: &str = "info,rmcp=warn,async_nats=warn";
 
 #[derive(Debug, clap::Subcommand)]
@@ -31,26 +31,26 @@ pub enum Command {
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// What is served, as `skill import` writes it
+    /// Bridge files to serve, as written by `skill import`
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// The broker [default: the context's]
+    /// Broker URL [default: from the context]
     #[arg(long, value_name = "URL")]
     nats_url: Option<String>,
-    /// Its user that may serve skills [default: the context's]
+    /// Broker user that is allowed to serve skills [default: from the context]
     #[arg(long, value_name = "NAME", requires = "nats_password_file")]
     nats_user: Option<String>,
-    /// A file with that user's password, or its NATS JWT credentials (`.creds`)
+    /// File that contains the user's password or NATS JWT credentials (`.creds`)
     #[arg(long, value_name = "FILE")]
     nats_password_file: Option<PathBuf>,
     #[command(flatten)]
     nats_tls: NatsTls,
-    /// The workspace whose skills are served [default: the context's]
+    /// Workspace whose skills to serve [default: from the context]
     #[arg(long)]
     workspace: Option<WorkspaceId>,
 }
 
-/// A broker, and the user that serves there.
+/// The broker connection settings and workspace of a bridge.
 struct Place {
     url: String,
     user: String,
@@ -69,8 +69,8 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         let file = read(path)?;
         if let Some(other) = file.skills.iter().find(|skill| !is_wanted(&skill.tools)) {
             return Err(Failure::Usage(format!(
-                "`{}` serves `{}` in another way: `bridge mcp` is for MCP servers, `bridge http` for HTTP \
-                 APIs",
+                "`{}` serves `{}` with a different bridge type: use `bridge mcp` for MCP servers and \
+                 `bridge http` for HTTP APIs",
                 path.display(),
                 other.key
             )));
@@ -81,7 +81,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     serve(files, &place).await
 }
 
-/// Reads a bridge file. Paths in it are beside it.
+/// Reads a bridge file. Relative paths in it are resolved against its directory.
 pub fn read(path: &std::path::Path) -> Result<BridgeFile, Failure> {
     let mut file: BridgeFile = InputText::file(path)?.document(&BridgeFile::schema())?;
     if let Some(directory) = path.parent() {
@@ -103,7 +103,7 @@ async fn serve(files: Vec<BridgeFile>, place: &Place) -> Result<(), Failure> {
     } = place;
     let worker = Worker::connect_with(url, user, password, Limits::default(), tls.clone()).await;
     let worker = worker.map_err(|error| {
-        Failure::unreachable("the broker is not reached", anyhow::Error::new(error))
+        Failure::unreachable("cannot reach the broker", anyhow::Error::new(error))
     })?;
     let skills: Vec<String> = bridge.serves().collect();
     tracing::info!(skills = skills.join(", "), "{READY}");
@@ -126,7 +126,9 @@ impl Args {
             .clone()
             .or_else(|| Some(known?.nats_url.clone()));
         let url = url.filter(|url| !url.is_empty()).ok_or_else(|| {
-            Failure::Usage("the context names no broker: name it with `--nats-url`".to_owned())
+            Failure::Usage(
+                "the context has no broker URL: specify one with `--nats-url`".to_owned(),
+            )
         })?;
         let own = known.and_then(|context| context.worker.as_ref());
         let file = self.nats_password_file.as_ref();

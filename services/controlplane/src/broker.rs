@@ -1,4 +1,4 @@
-//! A broker that runs, and the passwords of its users.
+//! Connection settings for a running broker, including its users' passwords.
 
 use std::{fs, path::PathBuf};
 
@@ -10,21 +10,20 @@ use crate::{
     install::Passwords,
 };
 
-/// The broker as it is named to a command.
+/// The command-line options that specify a broker.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Named {
-    /// The broker [default: the context's]
+    /// Broker URL [default: from the context]
     #[arg(long = "nats-url", value_name = "URL")]
     url: Option<String>,
-    /// The passwords of its users, one file each, as `broker-config` writes them [default: those of
-    /// the context]
+    /// Directory with one password file per broker user, as written by `broker-config` [default: from the context]
     #[arg(long = "nats-passwords", value_name = "DIR")]
     passwords: Option<PathBuf>,
     #[command(flatten)]
     tls: NatsTls,
 }
 
-/// A broker, and what is known of it.
+/// The resolved connection settings of a broker.
 #[derive(Debug, Clone)]
 pub struct Known {
     /// Empty if no address is known.
@@ -39,7 +38,7 @@ impl Named {
         self.url.is_some()
     }
 
-    /// Completes what was named with what the context says.
+    /// Fills in unspecified options from the context.
     pub fn known(self, context: Option<&Context>) -> Known {
         let tls = if self.tls.is_default() {
             context.map_or_else(NatsTls::default, |context| context.nats_tls.clone())
@@ -64,12 +63,13 @@ impl Named {
 }
 
 impl Known {
-    /// True if connections are encrypted.
+    /// Returns true if connections are encrypted.
     pub fn is_encrypted(&self) -> bool {
         !self.url.is_empty() && (self.url.contains("tls://") || !self.tls.is_default())
     }
 
-    /// Connection options of a user. `None` if its password is not kept here, although others are.
+    /// Returns a user's connection options, or `None` if there is a password directory but it has no password for
+    /// this user.
     pub fn options(&self, user: &str) -> Result<Option<ConnectOptions>, Failure> {
         let options = ConnectOptions::new(&self.url, user)
             .streams(self.streams)
@@ -77,22 +77,21 @@ impl Known {
         let Some(passwords) = &self.passwords else {
             return Ok(Some(options));
         };
-        // `Passwords::of` would make a password that is missing.
+        // `Passwords::of` would generate a missing password.
         let password = fs::read_to_string(passwords.file(user)).ok();
         Ok(password.map(|password| options.credentials(user, password.trim_end())))
     }
 
-    /// Like [`Self::options`], for a user that the command cannot do without.
+    /// Like [`Self::options`], but fails if the broker URL or the user's password is missing.
     pub fn needed(&self, user: &str) -> Result<ConnectOptions, Failure> {
         if self.url.is_empty() {
             return Err(Failure::Usage(
-                "the context does not say where the broker is: name it with `--nats-url`"
-                    .to_owned(),
+                "the context has no broker URL: specify one with `--nats-url`".to_owned(),
             ));
         }
         self.options(user)?.ok_or_else(|| {
             Failure::Usage(format!(
-                "this needs the password of the broker's user `{user}`: name where it is kept with \
+                "the password of the broker user `{user}` is required: specify the password directory with \
                  `--nats-passwords`"
             ))
         })

@@ -1,4 +1,4 @@
-//! The command line, and the module that handles each command.
+//! Defines the command line and dispatches each command to its module.
 
 use std::process::ExitCode;
 
@@ -21,8 +21,8 @@ use crate::{
     skill, trace, up, user,
 };
 
-/// Governed execution of what agents and people intend: compiled, judged, approved, run, and on
-/// the record.
+/// Govern the actions of AI agents and people: compile intents into plans, check them against policy, collect
+/// approvals, run them, and keep an audit trail.
 #[derive(Debug, Parser)]
 #[command(
     name = "controlplane",
@@ -39,113 +39,114 @@ pub struct CommandLine {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run a whole control plane on this machine until Ctrl-C
+    /// Run a complete control plane on this machine until Ctrl-C
     Up(up::Args),
-    /// Run a control plane, a worker and six intents, and tell what happens
+    /// Run a demo with a control plane, a worker and six example intents
     Demo(demo::Args),
-    /// Measure what an execution takes on this machine
+    /// Benchmark executions on this machine
     Bench(Box<bench::Args>),
-    /// Ask for something to be done
+    /// Submit intents
     #[command(subcommand)]
     Intent(intent::Command),
-    /// Look at executions, vote, cancel
+    /// Inspect, approve, reject and cancel executions
     #[command(subcommand)]
     Execution(execution::Command),
-    /// What waits for votes, and whether yours counts
+    /// List pending approvals and show which ones you can vote on
     Approvals(approvals::Args),
-    /// What happened to an execution
+    /// Show the event history of an execution
     #[command(subcommand)]
     Trace(trace::Command),
-    /// Decide everything in the log again, and say what comes out otherwise
+    /// Replay the log and report decisions that differ
     Replay(replay::Args),
-    /// What lets others check that the log is as it was
+    /// Export and verify evidence that the log has not been altered
     #[command(subcommand)]
     Evidence(evidence::Command),
-    /// The log as it is stored, and what happens as it happens
+    /// Read stored events and follow new ones
     #[command(subcommand)]
     Events(log::Events),
-    /// Faults that somebody has to look at
+    /// Manage incidents that need an operator's attention
     #[command(subcommand)]
     Incident(incident::Command),
-    /// Stop everything new of a skill, a publisher, an actor or the whole workspace, and let it go on
+    /// Pause and resume new work for a skill, publisher, actor or workspace
     #[command(subcommand)]
     Hold(hold::Command),
-    /// Ask for something at set times
+    /// Manage schedules that submit intents at set times
     #[command(subcommand)]
     Schedule(schedule::Command),
-    /// What was published for intake and refused
+    /// Inspect messages that intake rejected
     #[command(subcommand)]
     Inbox(inbox::Command),
-    /// The rules that decide
+    /// Manage policies
     #[command(subcommand)]
     Policy(policy::Command),
-    /// Who is told what waits, and what went wrong
+    /// Manage notifications about pending approvals and failures
     #[command(subcommand)]
     Notice(notice::Command),
-    /// What can be done, and who vouches for it
+    /// Manage skills and their publishers
     #[command(subcommand)]
     Skill(skill::Command),
-    /// Serve skills by calling tools that exist already: MCP servers and HTTP APIs
+    /// Serve skills by calling existing MCP servers and HTTP APIs
     #[command(subcommand)]
     Bridge(bridge::Command),
-    /// Let agents call what is installed, over the Model Context Protocol
+    /// Expose installed skills to agents over the Model Context Protocol
     Mcp(mcp::Args),
-    /// Ask for any operation by its name, with its input as it is sent
+    /// Call any API operation by name with JSON input
     Ask(ask::Args),
-    /// Who may ask for what
+    /// Manage users and their permissions
     #[command(subcommand)]
     User(user::Command),
-    /// Keep a token for a control plane somewhere, under a name
+    /// Save a control plane's address and token as a named context
     Login(login::Login),
-    /// The control planes that `login` knows
+    /// Manage the contexts saved by `login`
     #[command(subcommand)]
     Context(login::Command),
-    /// Make the streams of the log; the only command that does
+    /// Create the JetStream streams; no other command creates them
     Install(install::Args),
-    /// Print a nats-server configuration with the least each service needs
+    /// Print a nats-server configuration with least-privilege permissions for each service
     BrokerConfig(install::BrokerConfigArgs),
-    /// Look at a control plane, and say what is wrong and what to do
+    /// Diagnose problems with a control plane and suggest fixes
     Doctor(Box<doctor::Args>),
-    /// Write the log and all that belongs to it into files, while everything runs
+    /// Back up the log and related data while the control plane is running
     Backup(Box<backup::Args>),
-    /// Make a control plane from a backup
+    /// Restore a control plane from a backup
     Restore(Box<backup::restore::Args>),
-    /// Run one of the services, which is all that its process does
+    /// Run a single service in this process
     #[command(subcommand)]
     Service(service::Command),
-    /// Print what is served, as `/openapi.json`, `/asyncapi.json` and `/v1/capabilities` have it
+    /// Print an API contract or schema, including those served at `/openapi.json`, `/asyncapi.json` and
+    /// `/v1/capabilities`
     Contracts { document: Document },
-    /// Print a completion script
+    /// Print a shell completion script
     Completion { shell: Shell },
 }
 
-/// What is published of the API.
+/// The published API documents.
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum Document {
-    /// The operations over HTTP
+    /// OpenAPI description of the HTTP operations
     Openapi,
-    /// What is said over NATS: operations, intents, events, calls of skills
+    /// AsyncAPI description of the NATS operations, intents, events and skill calls
     Asyncapi,
     /// Capabilities, operations and events, with their versions
     Capabilities,
     /// JSON Schema of a plan draft
     Draft,
-    /// JSON Schema of a skill's manifest
+    /// JSON Schema of a skill manifest
     Manifest,
     /// JSON Schema of a policy bundle
     Bundle,
 }
 
-/// Runs one command, reports what went wrong, and returns the exit code.
+/// Runs one command, reports any error, and returns the exit code.
 pub async fn run(line: CommandLine) -> ExitCode {
-    // Installing fails only if a provider is installed already.
+    // This fails only if a provider is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let CommandLine { global, command } = line;
     match Box::pin(carry_out(command, &global)).await {
         Ok(code) => match unwritten() {
             None => code,
             Some(error) => {
-                eprintln!("error: the answer cannot be written: {error}");
+                eprintln!("error: cannot write the output: {error}");
                 ExitCode::FAILURE
             }
         },

@@ -1,4 +1,4 @@
-//! The context file, which `up` writes: how to reach a control plane, and with which identities.
+//! The context file written by `up`. It holds a control plane's addresses and the identities to use with it.
 
 pub mod kept;
 
@@ -16,22 +16,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::failure::Failure;
 
-/// The context file that is read when none is named.
+/// The context file used when none is specified.
 pub const DEFAULT_FILE: &str = ".control-plane/context.json";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", expecting = "an object")]
 pub struct Context {
-    /// Address of commands and queries.
+    /// The base URL for commands and queries.
     pub url: String,
-    /// Address of queries, if it is a different one.
+    /// The base URL for queries, if it differs from `url`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queries_url: Option<String>,
-    /// Address of the broker. Empty if only HTTP is known.
+    /// The broker URL. Empty for an HTTP-only context.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub nats_url: String,
-    /// Certificate authorities (PEM) for intake and queries at `https:`. The default is the
-    /// machine's authorities.
+    /// CA certificates (PEM) for `https:` URLs. Defaults to the system's trusted CAs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
     /// A client certificate (PEM), for an ingress that requires one.
@@ -40,11 +39,11 @@ pub struct Context {
     /// The private key of the client certificate, if `cert_file` does not contain it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_file: Option<PathBuf>,
-    /// Certificates for a broker at `tls:`.
+    /// Certificates for a `tls:` broker URL.
     #[serde(default, skip_serializing_if = "NatsTls::is_default")]
     pub nats_tls: NatsTls,
     pub workspace: WorkspaceId,
-    /// The number of streams that executions are spread over.
+    /// The number of streams that executions are partitioned across.
     pub streams: u8,
     /// Identities by name: `submitter`, `approver`, `admin`.
     pub identities: BTreeMap<String, Identity>,
@@ -55,7 +54,7 @@ pub struct Context {
     /// such user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub worker: Option<BrokerUser>,
-    /// The public key for checkpoints of the log. Absent if the log is someone else's.
+    /// The public key that verifies log checkpoints. Absent if the log is managed externally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checkpoint_key: Option<String>,
     /// The directory of the publishers' private keys, `<publisher>.pem`.
@@ -80,19 +79,19 @@ pub struct BrokerUser {
     pub password_file: PathBuf,
 }
 
-/// Files in PEM for connections to the broker.
+/// PEM files for TLS connections to the broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, clap::Args)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NatsTls {
-    /// Who vouches for the broker; the machine's authorities where it is left out
+    /// CA certificates used to verify the broker; defaults to the system's trusted CAs
     #[arg(long = "nats-ca", value_name = "FILE")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
-    /// A certificate, for a broker that asks for one
+    /// Client certificate, if the broker requires one
     #[arg(long = "nats-cert", value_name = "FILE", requires = "key_file")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cert_file: Option<PathBuf>,
-    /// The key of that certificate
+    /// Private key of the client certificate
     #[arg(long = "nats-key", value_name = "FILE", requires = "cert_file")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_file: Option<PathBuf>,
@@ -103,7 +102,7 @@ impl NatsTls {
         *self == Self::default()
     }
 
-    /// The options that name these files to another command.
+    /// Returns the command-line options that pass these files to another command.
     pub fn words(&self) -> Vec<String> {
         let files = [
             ("--nats-ca", &self.ca_file),
@@ -131,7 +130,7 @@ impl NatsTls {
             (Some(cert), Some(key)) => Some((cert.clone(), key.clone())),
             (Some(_), None) | (None, Some(_)) => {
                 return Err(Failure::Usage(
-                    "`natsTls` of the context has a certificate or a key, and not both".to_owned(),
+                    "`natsTls` in the context must specify both a certificate and a key, or neither".to_owned(),
                 ));
             }
         };
@@ -143,7 +142,7 @@ impl NatsTls {
 }
 
 impl Context {
-    /// The certificates for HTTPS.
+    /// Returns the TLS settings for HTTPS.
     pub fn tls(&self) -> outbound::Tls {
         outbound::Tls {
             ca_file: self.ca_file.clone(),
@@ -157,14 +156,13 @@ impl Context {
             Failure::unreachable(
                 format!("cannot read the context `{}`", path.display()),
                 format!(
-                    "{source}\nstart a control plane with `controlplane up`, or name its context \
-                     with `--context`"
+                    "{source}\nstart a control plane with `controlplane up`, or specify a context with `--context`"
                 ),
             )
         })?;
         serde_json::from_str(&document.json).map_err(|error| {
             Failure::Usage(format!(
-                "`{}` is not a context ({error}): `controlplane up` writes it anew when it starts",
+                "invalid context file `{}` ({error}): `controlplane up` rewrites it on startup",
                 path.display()
             ))
         })
@@ -175,8 +173,7 @@ impl Context {
         Ok(())
     }
 
-    /// Selects the identity that asks: the named one, the only one there is, or the one that
-    /// usually asks this.
+    /// Selects the identity to use: the one specified, the only one in the context, or the command's default.
     pub fn asking(&self, named: Option<&str>, usually: &str) -> Result<&Identity, Failure> {
         match (named, self.identities.len()) {
             (None, 1) => self.identities.values().next(),
@@ -189,9 +186,9 @@ impl Context {
         self.identities.get(name).ok_or_else(|| {
             let known: Vec<_> = self.identities.keys().map(String::as_str).collect();
             Failure::Usage(match known.as_slice() {
-                [] => format!("the context has no identity `{name}`, nor any other"),
+                [] => format!("identity `{name}` not found: the context has no identities"),
                 known => format!(
-                    "the context has no identity `{name}`: use one of {}",
+                    "identity `{name}` not found in the context: use one of {}",
                     known.join(", ")
                 ),
             })
@@ -202,13 +199,13 @@ impl Context {
 /// Makes a path absolute, since the context may be read from another directory.
 pub fn absolute(file: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
     let file = file.map(path::absolute).transpose();
-    file.map_err(|error| Failure::Usage(format!("not a file: {error}")))
+    file.map_err(|error| Failure::Usage(format!("invalid file path: {error}")))
 }
 
-/// Writes a file that only its owner may read, whole or not at all.
+/// Atomically writes a file that only its owner can read.
 pub fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     let part = path.with_extension("part");
-    // A process that was killed may have left this file, perhaps with other permissions.
+    // A killed process may have left this file behind, possibly with different permissions.
     match fs::remove_file(&part) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}

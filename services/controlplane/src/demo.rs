@@ -1,10 +1,9 @@
-//! `demo`: runs a control plane, a worker and six intents in real processes, and reports what
-//! happens.
+//! `demo`: runs a control plane, a worker and six intents in real processes, and reports what happens.
 //!
-//! * [`carried`]: the files of `deploy/demo`, as this program has them
-//! * [`script`]: the scenario that they describe
-//! * [`worker`]: the Python worker as a child process
-//! * [`story`]: one intent, from its text to its end
+//! * [`carried`]: the files of `deploy/demo`, embedded in the binary
+//! * [`script`]: the scenario that those files describe
+//! * [`worker`]: runs the Python worker as a child process
+//! * [`story`]: runs and narrates one intent
 
 pub mod carried;
 pub mod script;
@@ -44,17 +43,17 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// End by itself, and fail unless everything ended as it should; everything is kept in a
-    /// temporary directory unless `--data` names one
+    /// Exit when the demo is done, and fail if any outcome is unexpected; uses a temporary directory unless
+    /// `--data` is set
     #[arg(long)]
     once: bool,
-    /// Where everything is kept [default: .control-plane]
+    /// Data directory [default: .control-plane]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// The case that is played
+    /// Directory of the scenario to run instead of the built-in one
     #[arg(long, value_name = "DIR")]
     demo_dir: Option<PathBuf>,
-    /// The nats-server to start; else the one on PATH if it is 2.12 or newer, else it is obtained
+    /// Path to nats-server; defaults to the one on PATH if it is 2.12 or newer, or downloads one
     #[arg(
         long,
         value_name = "FILE",
@@ -62,7 +61,7 @@ pub struct Args {
         hide_env_values = true
     )]
     nats_server: Option<PathBuf>,
-    /// Tell people what waits for them: a file of the destinations that `notice set` may name, or `off`
+    /// Configure notifications: a file of the destinations that `notice set` can use, or `off`
     #[arg(long, value_name = "FILE")]
     notices: Option<up::Notices>,
 }
@@ -77,7 +76,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
             tempfile::Builder::new()
                 .prefix("control-plane-demo-")
                 .tempdir()
-                .context("cannot make a temporary directory")?,
+                .context("cannot create a temporary directory")?,
         ),
         (Some(_), _) | (None, false) => None,
     };
@@ -116,7 +115,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     ended
 }
 
-/// The running control plane that the intents are played on.
+/// The running control plane that the demo intents are submitted to.
 struct Stage<'a> {
     script: &'a Script,
     directory: &'a Directory,
@@ -170,14 +169,14 @@ impl<'a> Stage<'a> {
         Ok(())
     }
 
-    /// Explains a version conflict. An installed version never changes, but the demonstration may
-    /// have changed.
+    /// Explains a version conflict. Installed skill versions are immutable, but the demo's skills can differ
+    /// between builds.
     fn of_another_build(&self, failure: Failure) -> Failure {
         match &failure {
             Failure::Refused(refusal) if refusal.code == Code::SkillVersionConflict.as_str() => {
                 Failure::Unsuccessful(format!(
-                    "`{}` was made by another build, with other skills: remove it, or name another \
-                     directory with `--data`",
+                    "`{}` was created by a different build with different skills: remove it, or specify \
+                     another directory with `--data`",
                     self.directory.root().display()
                 ))
             }
@@ -191,8 +190,7 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// Runs all intents in turn, and then decides everything again. Returns what did not come out
-    /// as it should.
+    /// Runs each intent in turn and then replays the log. Returns the unexpected outcomes.
     async fn play(&self) -> Result<Vec<String>, Failure> {
         let mut missed = Vec::new();
         let number = self.script.intents.len();
@@ -208,7 +206,7 @@ impl<'a> Stage<'a> {
     }
 
     async fn replay(&self) -> Result<Option<String>, Failure> {
-        let heading = "Replay: everything is decided again, from the log";
+        let heading = "Replay: re-evaluating every decision from the log";
         self.screen
             .line(&format!("\n{}", self.screen.bold(heading)));
         let journal = log::open(&self.context).await?;
@@ -220,11 +218,11 @@ impl<'a> Stage<'a> {
         });
         Ok(match report.exit_code() {
             0 => None,
-            _ => Some("replay: not everything comes out as it is recorded".to_owned()),
+            _ => Some("replay: some decisions differ from the log".to_owned()),
         })
     }
 
-    /// Submits an intent that waits for a vote, for the person at the terminal to decide on.
+    /// Submits an intent that requires approval, for the user to decide on.
     async fn one_more(&self) -> Result<Option<ExecutionId>, Failure> {
         let waits = self.script.intents.iter().find(|scene| {
             let vote = scene.votes.first();
@@ -238,7 +236,7 @@ impl<'a> Stage<'a> {
 }
 
 fn up_args(args: &Args, script: &Script, data: &Path) -> up::Args {
-    // A demonstration that ends by itself listens on any free port, so that it is in nobody's way.
+    // With `--once`, listen on any free port to avoid conflicts with other processes.
     up::Args {
         data: data.to_owned(),
         nats_url: None,
@@ -266,9 +264,7 @@ fn differences(scene: &script::Scene, told: &Ending) -> Vec<String> {
     let mut compare = |what: &str, wanted: String, found: String| {
         if wanted != found {
             let title = &scene.title;
-            differences.push(format!(
-                "{title}: the {what} is {found} instead of {wanted}"
-            ));
+            differences.push(format!("{title}: the {what} is {found}, expected {wanted}"));
         }
     };
     compare(
@@ -308,7 +304,11 @@ fn differences(scene: &script::Scene, told: &Ending) -> Vec<String> {
         let found = steps.filter(|step| step.status == StepStatus::Compensated);
         let found: Vec<&str> = found.map(|step| step.id.as_str()).collect();
         let wanted: Vec<&str> = wanted.iter().map(StepId::as_str).collect();
-        compare("list of undone steps", wanted.join(", "), found.join(", "));
+        compare(
+            "list of compensated steps",
+            wanted.join(", "),
+            found.join(", "),
+        );
     }
     compare(
         "number of votes",
@@ -324,15 +324,15 @@ fn verdict(screen: Screen, script: &Script, missed: &[String]) -> Result<(), Fai
     }
     if missed.is_empty() {
         let text = match script.intents.len() as u64 {
-            1 => "the one intent ended as it should".to_owned(),
-            number => format!("all {} ended as they should", count(number, "intent")),
+            1 => "the intent finished as expected".to_owned(),
+            number => format!("all {} finished as expected", count(number, "intent")),
         };
         screen.note("demo", &text);
         Ok(())
     } else {
         Err(Failure::Unsuccessful(match missed.len() {
-            1 => "one thing is not as it should be".to_owned(),
-            number => format!("{number} things are not as they should be"),
+            1 => "1 outcome was not as expected".to_owned(),
+            number => format!("{number} outcomes were not as expected"),
         }))
     }
 }
@@ -349,7 +349,7 @@ fn what_next(screen: Screen, stage: &Stage<'_>, global: &Global, waiting: Option
         let mut lines = vec![
             String::new(),
             screen
-                .good("Everything stays up until Ctrl-C. In your browser, as the approver, once:"),
+                .good("The demo keeps running until Ctrl-C. Sign in as the approver with this one-time link:"),
             format!("  {}", stage.sign_in.as_deref().unwrap_or_default()),
             screen.good("In another terminal:"),
         ];
@@ -358,19 +358,19 @@ fn what_next(screen: Screen, stage: &Stage<'_>, global: &Global, waiting: Option
         };
         if let Some(id) = waiting {
             say(
-                "one more refund waits for you, the approver",
+                "approve one more refund that is waiting for you",
                 format!("execution approve {id}"),
             );
             say(
-                "and after that the mail to the customer",
+                "then approve the email to the customer",
                 format!("execution approve {id}"),
             );
-            say("see it go on", format!("execution watch {id}"));
-            say("why it had to wait", format!("policy explain {id} refund"));
+            say("watch the execution resume", format!("execution watch {id}"));
+            say("see why it required approval", format!("policy explain {id} refund"));
         }
-        say("everything that was asked", "execution list".to_owned());
+        say("list all executions", "execution list".to_owned());
         say(
-            "ask for something yourself",
+            "submit your own intent",
             "intent submit \"Please refund order 1002\" --param orderId=1002 --param \
              amountMinor:=500 --param currency=EUR --param reason=late --watch"
                 .to_owned(),

@@ -1,20 +1,23 @@
-//! `bench` in a command that was built without the benchmark.
+//! A stub of `bench` for builds without the `bench` feature.
 
 use crate::{failure::Failure, session::Global};
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The words after `bench`, which are not read.
+    /// The arguments after `bench`, which are ignored.
     #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
     _words: Vec<String>,
 }
 
-/// Says how to get the benchmark.
-#[expect(clippy::unused_async, reason = "the signature of the benchmark itself")]
+/// Returns an error that explains how to build the benchmark.
+#[expect(
+    clippy::unused_async,
+    reason = "matches the signature of the real `bench::run`"
+)]
 pub async fn run(_: Args, _: &Global) -> Result<(), Failure> {
     Err(Failure::Usage(
-        "this command was built without the benchmark: get one with `cargo build --release --package controlplane \
-         --features bench`"
+        "this build does not include the benchmark: build it with `cargo build --release --package \
+         controlplane --features bench`"
             .to_owned(),
     ))
 }

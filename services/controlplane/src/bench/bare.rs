@@ -1,5 +1,4 @@
-//! Brings up the bare traffic: its processes, on a separate broker with the same settings as the broker of the
-//! services.
+//! Starts the baseline processes on a separate broker that has the same settings as the services' broker.
 
 use std::{fs, path::Path};
 
@@ -26,7 +25,7 @@ use crate::{
     },
 };
 
-/// Starts the broker and all processes, and returns the one that begins executions.
+/// Starts the broker and all baseline processes, and returns the load generator.
 pub async fn start(
     directory: &Directory,
     conditions: &Conditions,
@@ -42,7 +41,7 @@ pub async fn start(
     jetstream::install(&options, asked).await.map_err(refused)?;
     let file = directory.run().join("floor.json");
     let text = serde_json::to_vec(pattern).map_err(anyhow::Error::new)?;
-    fs::write(&file, text).context("cannot write the pattern")?;
+    fs::write(&file, text).context("cannot write the traffic pattern")?;
     for part in Part::ALL {
         if part == Part::Intake || (part == Part::Worker && !pattern.calls) {
             continue;
@@ -61,7 +60,7 @@ pub async fn start(
     Ok(Generator::start(intake).await?)
 }
 
-/// Starts a broker without users. Authentication thus counts as a cost of the services.
+/// Starts a broker without authentication, so that authentication counts as overhead of the services.
 async fn start_broker(
     directory: &Directory,
     conditions: &Conditions,
@@ -88,9 +87,10 @@ async fn start_broker(
         return cluster.start(directory, config, children).await;
     }
     let run = root.join("run");
-    fs::create_dir_all(&run).context("cannot make the broker's directory")?;
+    fs::create_dir_all(&run).context("cannot create the broker directory")?;
     let file = root.join("nats-server.conf");
-    fs::write(&file, config(&root.join("data"))).context("cannot write its configuration")?;
+    fs::write(&file, config(&root.join("data")))
+        .context("cannot write the broker configuration")?;
     let recipe = Recipe {
         name: NAME.to_owned(),
         log: directory.log(NAME),

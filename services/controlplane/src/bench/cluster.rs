@@ -1,4 +1,4 @@
-//! Three servers on this machine as one broker, each with a copy of every stream.
+//! A local three-server broker cluster in which every server holds a replica of every stream.
 
 use std::{
     fmt::Write as _,
@@ -23,13 +23,13 @@ use crate::{
     },
 };
 
-/// How many servers a broker is.
+/// The number of servers in a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Servers {
-    /// One process
+    /// A single server
     #[value(name = "1")]
     One,
-    /// A cluster on this machine, with a copy of each stream in every process
+    /// A local cluster with a replica of each stream on every server
     #[value(name = "3")]
     Three,
 }
@@ -64,17 +64,16 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
 }
 
 pub struct Cluster {
-    /// The name of the processes, without their numbers.
+    /// The process name prefix, to which each server's number is appended.
     pub name: &'static str,
-    /// The parent directory. Each process has a directory of its own in it.
+    /// The parent of the per-server directories.
     pub root: PathBuf,
     pub binary: PathBuf,
 }
 
 impl Cluster {
-    /// Starts the servers, waits until each knows the leader, and returns all their addresses.
-    /// `config` gets the data directory, and returns a configuration without settings for a
-    /// cluster.
+    /// Starts the servers, waits until each one knows the leader, and returns all of their addresses. `config`
+    /// takes a data directory and returns a configuration without cluster settings.
     pub async fn start(
         self,
         directory: &Directory,
@@ -92,7 +91,7 @@ impl Cluster {
             let own = format!("n{number}");
             let root = self.root.join(&own);
             let run = root.join("run");
-            fs::create_dir_all(&run).context("cannot make the broker's directory")?;
+            fs::create_dir_all(&run).context("cannot create the broker directory")?;
             let mut text = config(&root.join("data"))?;
             // Writing to a String cannot fail.
             let _ = write!(
@@ -101,7 +100,8 @@ impl Cluster {
                  routes: [{routes}]\n}}\n"
             );
             let file = root.join("nats-server.conf");
-            write_private(&file, text.as_bytes()).context("cannot write its configuration")?;
+            write_private(&file, text.as_bytes())
+                .context("cannot write the broker configuration")?;
             let name = format!("{}-{own}", self.name);
             children.start_broker(Recipe {
                 log: directory.log(&name),
@@ -122,9 +122,8 @@ impl Cluster {
     }
 }
 
-/// Reserves free ports, because each server has to know the others' ports before any of them
-/// listens. The system does not give a reserved port to a process that asks for any free port, but
-/// a server that asks for it by number can listen there.
+/// Reserves free ports, because each server must know the others' ports before any of them listens. The OS does not
+/// assign a reserved port as an ephemeral port, but a server can still bind to it explicitly.
 fn hold_ports(number: u8) -> std::io::Result<Vec<(TcpSocket, u16)>> {
     let hold = |_| {
         let socket = TcpSocket::new_v4()?;

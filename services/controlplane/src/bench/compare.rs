@@ -1,4 +1,4 @@
-//! `bench compare`: two reports side by side.
+//! `bench compare`: compares two benchmark reports.
 
 use std::{fs, path::Path};
 
@@ -25,7 +25,7 @@ pub fn run(before: &Path, after: &Path, screen: Screen) -> Result<(), Failure> {
         if compare::is_fair(&old, &new) {
             table
         } else {
-            format!("{table}\nmeasured under other conditions: see both reports")
+            format!("{table}\nthe runs were measured under different conditions: see both reports")
         }
     });
     Ok(())
@@ -36,7 +36,7 @@ fn read(file: &Path) -> Result<Report, Failure> {
         .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))?;
     serde_json::from_slice(&bytes).map_err(|error| {
         Failure::Usage(format!(
-            "`{}` is no report of `bench --json`: {error}",
+            "`{}` is not a `bench --json` report: {error}",
             file.display()
         ))
     })

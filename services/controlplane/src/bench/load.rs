@@ -1,5 +1,5 @@
-//! Submits executions and follows each to its end. The ends are read from the log itself, by a
-//! reader that asks for nothing else.
+//! Submits executions and tracks each to completion. A dedicated reader follows only the completion events in the
+//! log.
 
 use std::{
     collections::HashMap,
@@ -36,24 +36,24 @@ use tokio::{
 
 use crate::{api::Api, failure::Failure};
 
-/// The longest time an execution may take. After that, it counts as hung.
+/// The time after which an execution is considered hung.
 const END_WITHIN: Duration = Duration::from_mins(2);
 
-/// The maximum number of times that a submission is repeated after a limit refused it.
+/// The maximum number of retries of a rate-limited submission.
 const REFUSED_MAX: u32 = 100;
 
-/// The pause before a refused submission is repeated.
+/// The delay before a rate-limited submission is retried.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// The number of entries before the end of an execution that are searched for its events. Other
-/// executions write in between.
+/// How many log entries before an execution's completion are searched for its events, which are interleaved with
+/// those of other executions.
 const LOOKED_AT: u64 = 20_000;
 
-/// The pace at which executions are submitted.
+/// How fast executions are submitted.
 #[derive(Debug, Clone, Copy)]
 pub enum Pace {
     AtOnce(usize),
-    /// Submissions a second, however long the earlier executions take.
+    /// Submissions per second, regardless of how long earlier executions take.
     ASecond(u32),
 }
 
@@ -73,8 +73,7 @@ impl Load {
     ) -> Result<Self, Failure> {
         let after = ends_of(&journal).await?;
         let ends = Arc::new(Ends::default());
-        // One kind of event only, as in the bare traffic: several kinds are more work for the
-        // broker.
+        // Follow a single event type, as the baseline does. Several types would cost the broker more.
         let scope = Scope::Live(vec![EventName::ExecutionCompleted]);
         let tail = journal.tail(&after, scope).await;
         let tail = tail.map_err(|error| Failure::unreachable("cannot follow the log", error))?;
@@ -167,8 +166,8 @@ impl Load {
         Ok(stored)
     }
 
-    /// Waits until the read model has everything that is stored, so that the measured usage
-    /// includes its work.
+    /// Waits for the read model to catch up with the log, so that its work is included in the measured resource
+    /// usage.
     pub async fn caught_up(&self) -> Result<(), Failure> {
         let reached = ends_of(&self.journal).await?;
         let Some(api) = self.submitters.first() else {
@@ -185,7 +184,7 @@ impl Load {
                 api.ask(OperationName::ExecutionList, &input).await;
             match answer {
                 Ok(_) => return Ok(()),
-                // The read model is further behind than a query waits.
+                // The read model lags by more than a query is willing to wait.
                 Err(Failure::Refused(refusal))
                     if refusal.status == 503 && begun.elapsed() < END_WITHIN => {}
                 Err(failure) => return Err(failure),
@@ -193,7 +192,7 @@ impl Load {
         }
     }
 
-    /// The stored events of the last execution that ended.
+    /// Returns the stored events of the most recently completed execution.
     pub async fn pattern(&self) -> Result<Vec<PatternEvent>, Failure> {
         let entries = self.last_execution().await?;
         let events = entries.iter().filter_map(|entry| {
@@ -210,7 +209,9 @@ impl Load {
     async fn last_execution(&self) -> Result<Vec<Entry>, Failure> {
         let last = self.ends.lock().last;
         let Some((stream, sequence)) = last else {
-            return Err(Failure::Unsuccessful("no execution has ended".to_owned()));
+            return Err(Failure::Unsuccessful(
+                "no execution has completed".to_owned(),
+            ));
         };
         let after = sequence.saturating_sub(LOOKED_AT);
         let mut read = Vec::new();
@@ -233,7 +234,7 @@ impl Load {
     }
 }
 
-/// The last position of each stream.
+/// Returns the last position of each stream.
 async fn ends_of(journal: &JetStreamJournal) -> Result<Positions, Failure> {
     let mut ends = Positions::beginning();
     for stream in journal.streams() {
@@ -247,8 +248,8 @@ fn unread(error: journal::Unavailable) -> Failure {
     Failure::unreachable("cannot read the log", error)
 }
 
-/// Ends that a submitter waits for, and ends that came before anybody waited. Only completed
-/// executions are listed, since no other end is expected.
+/// Completions that a submitter is waiting for, and completions that arrived before anyone waited. Only successful
+/// completions are tracked, because no other outcome is expected.
 #[derive(Default)]
 struct Ends(Mutex<Waiting>);
 
@@ -261,7 +262,7 @@ struct Waiting {
 
 impl Ends {
     fn lock(&self) -> MutexGuard<'_, Waiting> {
-        // The contents are whole after any panic.
+        // A panic cannot leave the contents inconsistent.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -292,7 +293,7 @@ async fn hear(mut tail: Box<dyn Tail>, ends: Arc<Ends>) {
         let mut waiting = ends.lock();
         waiting.last = Some((entry.position.stream, entry.position.sequence));
         match waiting.awaited.remove(&id) {
-            // The waiting submitter may have given up.
+            // The submitter may have stopped waiting.
             Some(waiting) => drop(waiting.send(now)),
             None => drop(waiting.early.insert(id, now)),
         }
@@ -307,7 +308,7 @@ struct One {
 }
 
 impl One {
-    /// Like [`Self::execute`], but submits again as long as a limit refuses it.
+    /// Like [`Self::execute`], but retries while the submission is rate-limited.
     async fn execute_patiently(&self) -> Result<(Duration, Duration), Failure> {
         let mut refused = 0;
         loop {
@@ -319,9 +320,9 @@ impl One {
         }
     }
 
-    /// Runs an execution. Returns the time to the answer and the time to the end.
+    /// Runs an execution. Returns the time until the response and the time until completion.
     async fn execute(&self) -> Result<(Duration, Duration), Failure> {
-        let nobody = || Failure::Unsuccessful("nobody submits".to_owned());
+        let nobody = || Failure::Unsuccessful("no submitter is configured".to_owned());
         let api = self.api.as_ref().ok_or_else(nobody)?;
         let begun = Instant::now();
         let output: SubmitOutput = api
@@ -329,7 +330,7 @@ impl One {
             .await?;
         let to_answer = begun.elapsed();
         let id = output.execution_id;
-        let hangs = || Failure::Unsuccessful(format!("execution {id} is not completed"));
+        let hangs = || Failure::Unsuccessful(format!("execution {id} did not complete"));
         let at = self.ends.of(id).await.ok_or_else(hangs)?;
         Ok((to_answer, at.duration_since(begun)))
     }

@@ -1,4 +1,4 @@
-//! The worker process of the measured executions.
+//! The worker process used by the benchmark.
 
 use bench::{
     plan::{artifact, manifest},
@@ -32,7 +32,7 @@ pub async fn start(
     let (url, workspace) = (context.nats_url.clone(), context.workspace.to_string());
     let Some(user) = context.worker.clone() else {
         return Err(Failure::Unsuccessful(
-            "the broker knows no worker".to_owned(),
+            "the broker has no worker user".to_owned(),
         ));
     };
     let recipe = Recipe {

@@ -1,4 +1,4 @@
-//! Contexts that `login` keeps, one file each.
+//! The contexts saved by `login`, one per file.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use crate::{
     failure::Failure,
 };
 
-/// The directory of the kept contexts.
+/// The directory of saved contexts.
 #[derive(Debug, Clone)]
 pub struct Kept(PathBuf);
 
@@ -29,7 +29,7 @@ impl Kept {
         file.starts_with(self.0.join("contexts"))
     }
 
-    /// The name of the context that was chosen last.
+    /// Returns the name of the most recently selected context.
     pub fn chosen(&self) -> Option<String> {
         let name = fs::read_to_string(self.0.join("chosen")).ok()?;
         let name = name.trim().to_owned();
@@ -38,15 +38,15 @@ impl Kept {
 
     pub fn choose(&self, name: &str) -> Result<(), Failure> {
         Ok(write_private(&self.0.join("chosen"), name.as_bytes())
-            .with_context(|| format!("cannot write in `{}`", self.0.display()))?)
+            .with_context(|| format!("cannot write to `{}`", self.0.display()))?)
     }
 
     pub fn choose_none(&self) -> Result<(), Failure> {
         Ok(fs::remove_file(self.0.join("chosen"))
-            .with_context(|| format!("cannot write in `{}`", self.0.display()))?)
+            .with_context(|| format!("cannot write to `{}`", self.0.display()))?)
     }
 
-    /// The contexts, sorted by name. Files that are not contexts are left out.
+    /// Returns all contexts, sorted by name. Skips files that are not valid contexts.
     pub fn all(&self) -> Vec<(String, Context)> {
         let entries = fs::read_dir(self.0.join("contexts")).into_iter().flatten();
         let mut all: Vec<(String, Context)> = entries
@@ -68,18 +68,17 @@ impl Kept {
         let known: Vec<String> = self.all().into_iter().map(|(name, _)| name).collect();
         Err(Failure::Usage(match known.as_slice() {
             [] => format!(
-                "there is no context `{name}`, nor any other: `controlplane login` makes one"
+                "context `{name}` not found and none are saved: create one with `controlplane login`"
             ),
             known => format!(
-                "there is no context `{name}`: use one of {}",
+                "context `{name}` not found: use one of {}",
                 known.join(", ")
             ),
         }))
     }
 }
 
-/// Checks the name of a context. It becomes a file name, so it has only letters, digits, `-` and
-/// `_`.
+/// Checks a context name. It is used as a file name, so only letters, digits, `-` and `_` are allowed.
 pub fn is_name(text: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     (1..=64).contains(&text.len()) && text.bytes().all(is_plain)

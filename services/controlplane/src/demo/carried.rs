@@ -1,4 +1,4 @@
-//! The files of the demonstration, which this program carries, so that it plays them anywhere.
+//! The demo files, embedded in the binary so that the demo runs anywhere.
 
 use std::{fs, io, path::Path};
 
@@ -8,7 +8,7 @@ macro_rules! carried {
     };
 }
 
-/// Names below `deploy/demo`, and what is in these files.
+/// Paths relative to `deploy/demo` and the contents of those files.
 const FILES: [(&str, &str); 13] = carried![
     "demo.json",
     "intents/1-order-status.json",
@@ -25,7 +25,7 @@ const FILES: [(&str, &str); 13] = carried![
     "worker.py",
 ];
 
-/// Lays the files out, in place of those of another version.
+/// Writes the files to a directory, overwriting those of any other version.
 pub fn lay_out(directory: &Path) -> io::Result<()> {
     for (name, text) in FILES {
         let file = directory.join(name);

@@ -1,4 +1,4 @@
-//! The scenario, as `demo.json` and the files beside it describe it.
+//! The demo scenario, as described by `demo.json` and the files next to it.
 
 use std::{
     fs,
@@ -35,7 +35,7 @@ struct WorkerFiles {
     requirements: PathBuf,
 }
 
-/// An intent, and its expected outcome.
+/// An intent and its expected outcome.
 #[derive(Debug, Deserialize)]
 pub struct Scene {
     file: PathBuf,
@@ -53,7 +53,7 @@ pub struct Expectation {
     pub error_code: Option<String>,
     /// The codes of all findings, in any order.
     pub findings: Option<Vec<String>>,
-    /// The steps that were done and then undone.
+    /// The steps that ran and were then compensated.
     pub undone: Option<Vec<StepId>>,
 }
 
@@ -85,7 +85,7 @@ impl Script {
         Ok(script)
     }
 
-    /// The names under which the worker serves.
+    /// Returns the entry points that the worker serves.
     pub fn entry_points(&self) -> Vec<String> {
         let entry_points = self
             .manifests
@@ -105,7 +105,7 @@ impl Script {
         self.directory.join(&self.worker.requirements)
     }
 
-    /// The input with which a scene submits its intent.
+    /// Returns the input used to submit a scene's intent.
     pub fn request(&self, scene: &Scene) -> Result<Map<String, Value>, Failure> {
         parsed(&self.directory.join(&scene.file))
     }
@@ -114,11 +114,11 @@ impl Script {
 fn parsed<T: DeserializeOwned>(path: &Path) -> Result<T, Failure> {
     let text = fs::read_to_string(path).map_err(|error| {
         Failure::Usage(format!(
-            "cannot read `{}` ({error}): name a directory with a `demo.json`, or leave `--demo-dir` \
-             out for the case that comes with this command",
+            "cannot read `{}` ({error}): specify a directory that contains `demo.json`, or omit \
+             `--demo-dir` to run the built-in demo",
             path.display()
         ))
     })?;
     serde_json::from_str(&text)
-        .map_err(|error| Failure::Usage(format!("`{}` cannot be used: {error}", path.display())))
+        .map_err(|error| Failure::Usage(format!("`{}` is invalid: {error}", path.display())))
 }
