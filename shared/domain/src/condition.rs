@@ -1,18 +1,17 @@
-//! Conditions of steps, in the Common Expression Language: `steps.order.output.amount > 100.0`.
+//! Step conditions, written in the Common Expression Language (CEL): `steps.order.output.amount > 100.0`.
 //!
-//! A condition reads `steps.<id>.output`, in a playbook `params.<name>`, and in a step for each item
-//! of a list the `item`. It is checked when its
-//! plan is compiled, and evaluated when its step is ready.
+//! A condition can read `steps.<id>.output`, `params.<name>` in a playbook, and `item` in a `forEach` step. It is
+//! checked when the plan is compiled and evaluated when its step is ready.
 //!
-//! The crate `cel` reads the language. It does not evaluate it: replay must decide the same for
-//! ever, while the results of that crate change between its versions, and it has no limit on costs.
+//! The `cel` crate is used only for parsing. Replay must always reach the same result, but that crate's results
+//! change between versions and it has no cost limit.
 //!
-//! * [`syntax`]: what a condition may say
-//! * [`check`]: whether everything that it names exists, and whether it can be true or false
-//! * [`evaluation`]: whether it holds
-//! * `value`, `numbers`: the values in it, and calculations with them
+//! * [`syntax`]: the supported subset of CEL
+//! * [`check`]: checks that all referenced fields exist and that the result can be a boolean
+//! * [`evaluation`]: the evaluator
+//! * `value`, `numbers`: runtime values and arithmetic
 //!
-//! Deliberately not there: regular expressions, times, and functions of one's own.
+//! Regular expressions, timestamps and user-defined functions are deliberately unsupported.
 
 use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
@@ -28,20 +27,20 @@ mod value;
 
 pub use syntax::{Malformed, Parsed};
 
-/// The version of the evaluation. It is raised when a condition would decide otherwise on the same
-/// outputs, and the older one is kept for the plans that name it. Version 1 treats a JSON number without a
-/// fraction as an integer, so that `30.0 / 100.0` is 0 if both come from outputs.
+/// The evaluator version. It is incremented when a condition would evaluate differently on the same outputs, and
+/// older versions are kept for the plans that specify them. Version 1 treats a JSON number without a fractional
+/// part as an integer, so `30.0 / 100.0` is 0 if both operands come from outputs.
 pub const ENGINE: u32 = 2;
 
-/// The longest condition, in bytes. Longer ones belong into a step of their own.
+/// Maximum length of a condition, in bytes. Longer logic belongs in a separate step.
 pub const LENGTH_MAX: usize = 1000;
 
-/// Number of parsed conditions to keep. Every look at a waiting step needs its condition.
+/// Capacity of the parse cache. A waiting step's condition is needed every time the step is checked.
 const PARSED_MAX: usize = 256;
 
 thread_local! {
-    /// Parsed conditions by their text. The result follows from the text alone, so this cache
-    /// affects no decision.
+    /// Parsed conditions, keyed by source text. Parsing depends only on the text, so the cache cannot affect a
+    /// decision.
     static PARSED: RefCell<HashMap<String, Rc<Parsed>>> = RefCell::default();
 }
 
@@ -59,8 +58,7 @@ pub fn parse(text: &str) -> Result<Rc<Parsed>, Malformed> {
     Ok(parsed)
 }
 
-/// Returns whether a condition holds, or why that cannot be said. All steps that it reads must be
-/// completed.
+/// Evaluates a condition, or returns an error message. All steps that it reads must have completed.
 pub fn holds<'a>(
     condition: &Condition,
     given: impl Fn(&StepId) -> Option<Given<'a>>,
@@ -76,7 +74,9 @@ pub fn holds_by<'a>(
 ) -> Result<bool, String> {
     if !(1..=ENGINE).contains(&condition.engine) {
         let engine = condition.engine;
-        return Err(format!("this version does not know engine {engine} of it"));
+        return Err(format!(
+            "condition engine {engine} is not supported by this release"
+        ));
     }
     let parsed = parse(&condition.cel).map_err(|error| error.to_string())?;
     evaluation::holds(

@@ -1,8 +1,8 @@
-//! Steps for each item of a list. Each becomes a step of its own, so the whole plan is known, judged
-//! and agreed to before it begins.
+//! Expands `forEach` into one step per list item, so that the whole plan is known, evaluated and approved before it
+//! starts.
 //!
-//! Step `refund` with a list of two items becomes `refund-0` and `refund-1`. Whoever needs `refund`
-//! needs both, and whoever takes its output takes the list of both outputs.
+//! Step `refund` with a list of two items becomes `refund-0` and `refund-1`. A step that needs `refund` needs both,
+//! and a reference to its output yields a list of both outputs.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,19 +18,19 @@ use crate::{
     schema,
 };
 
-/// Approximate limit, in bytes, on the inputs of all steps for the items of lists. Each item may
-/// repeat inputs that are written once.
+/// Approximate limit, in bytes, on the combined inputs of all expanded steps. Inputs written once may be repeated
+/// for every item.
 const BYTES_MAX: usize = 1024 * 1024;
 /// Approximate size of a reference to another step.
 const REFERENCE_BYTES: usize = 100;
 
-/// The most steps that a finding names.
+/// Maximum number of steps listed in one finding.
 const NAMED_MAX: usize = 5;
 
-/// Replaces steps with `forEach` by a step for each item. `reported` holds pointers to bindings that
-/// have findings already, and gets those of the ones found here.
+/// Replaces each `forEach` step with one step per item. `reported` contains the pointers of bindings that already
+/// have findings, and this function adds to it.
 ///
-/// Nothing is replaced if a list has a fault, because what follows from it would be told as well.
+/// Nothing is expanded if any list is invalid, to avoid reporting follow-on errors.
 pub(super) fn expand(
     forms: Forms,
     steps: Vec<DraftStep>,
@@ -41,7 +41,7 @@ pub(super) fn expand(
     let mut is_whole = true;
     for step in &steps {
         if let Some(undone) = &step.undoes {
-            // There is one for each item of the list that it undoes, which stands before it.
+            // A compensation step is expanded once per item of the step that it compensates, which precedes it.
             if let Some(items) = lists.get(undone).cloned() {
                 lists.insert(step.id.clone(), items);
             }
@@ -68,11 +68,12 @@ pub(super) fn expand(
         let (code, message) = if count == 0 {
             (
                 "STEPS_MISSING",
-                "no list has an item, so there is nothing to do".to_owned(),
+                "the plan has no steps because every `forEach` list is empty".to_owned(),
             )
         } else {
-            let message =
-                format!("{count} steps with those for each item; at most {STEPS_MAX} are taken");
+            let message = format!(
+                "the plan has {count} steps after expanding `forEach`; the limit is {STEPS_MAX}"
+            );
             ("TOO_MANY_STEPS", message)
         };
         findings.add("/steps", code, message);
@@ -94,7 +95,7 @@ pub(super) fn expand(
         }
         if expansion.room == 0 {
             let message = format!(
-                "with the inputs for each item, the plan has more than {BYTES_MAX} bytes: pass references to what is large"
+                "the plan exceeds {BYTES_MAX} bytes after expanding `forEach`: pass large data by reference"
             );
             expansion
                 .findings
@@ -106,7 +107,7 @@ pub(super) fn expand(
     expanded
 }
 
-/// The items of a list, or the reason why they are not known.
+/// Returns the items of a list, or an error message if they are not known at compile time.
 fn items(forms: Forms, list: &ForEach) -> Result<Vec<Value>, String> {
     let bound = binding::find_in(forms, &list.items);
     for bound in &bound {
@@ -114,7 +115,8 @@ fn items(forms: Forms, list: &ForEach) -> Result<Vec<Value>, String> {
             Ok(binding) if binding.is_known() => {}
             Ok(_) => {
                 return Err(
-                    "the items must be known before the plan begins, because people agree to each of them: write them, or take them from a parameter"
+                    "the items must be known before the plan starts, because each one is subject to \
+                     approval: list them in the draft or take them from a parameter"
                         .to_owned(),
                 );
             }
@@ -124,7 +126,7 @@ fn items(forms: Forms, list: &ForEach) -> Result<Vec<Value>, String> {
     let items = binding::known_part(forms, &list.items);
     let kind = text::kind(&items);
     let Value::Array(items) = items else {
-        return Err(format!("`forEach` is a list, not {kind}"));
+        return Err(format!("`forEach` must be a list, not {kind}"));
     };
     Ok(items)
 }
@@ -132,9 +134,9 @@ fn items(forms: Forms, list: &ForEach) -> Result<Vec<Value>, String> {
 struct Expansion<'a> {
     forms: Forms,
     lists: &'a BTreeMap<StepId, Vec<Value>>,
-    /// The list whose step is undone by the one at hand, and that step.
+    /// The `forEach` step and the specific item step that the current step compensates.
     undone: Option<(StepId, StepId)>,
-    /// The bytes that inputs may still take. Zero if they would take more.
+    /// The remaining size allowance for inputs, in bytes. Zero if the limit is exceeded.
     room: usize,
     reported: &'a mut BTreeSet<String>,
     findings: &'a mut Findings,
@@ -150,7 +152,7 @@ impl Expansion<'_> {
         for (index, value) in items.iter().enumerate() {
             let Some(id) = item_id(&step.id, index) else {
                 let message = format!(
-                    "with the number of an item, such as `{}-{index}`, the id is too long",
+                    "the step ID is too long once the item index is appended, as in `{}-{index}`",
                     step.id
                 );
                 self.findings
@@ -166,7 +168,7 @@ impl Expansion<'_> {
             let read_by_condition = step.when.as_ref().map_or(0, |_| size(value));
             self.takes(read_by_condition);
             let mut one = self.step(step, id, Some(item));
-            // An item begins once the one that far before it is over.
+            // An item starts after the item `maxParallel` positions earlier has finished.
             let earlier = max_parallel.and_then(|most| index.checked_sub(most));
             if let Some(earlier) = earlier.and_then(|earlier| item_id(&step.id, earlier)) {
                 one.after
@@ -179,7 +181,7 @@ impl Expansion<'_> {
         }
     }
 
-    /// A step as it is planned: for an item of a list, or for none.
+    /// Builds the planned form of a step, for one list item if `item` is given.
     fn step(&mut self, step: &DraftStep, id: StepId, item: Option<ListItem>) -> DraftStep {
         self.takes(if item.is_some() { size(&step.with) } else { 0 });
         self.undone = step.undoes.clone().and_then(|list| {
@@ -212,7 +214,7 @@ impl Expansion<'_> {
         self.room = self.room.saturating_sub(bytes);
     }
 
-    /// Names the steps for all items in the place of a list.
+    /// Replaces the ID of each `forEach` step with the IDs of its item steps.
     fn each_of(&mut self, named: &[(String, StepId)]) -> Vec<(String, StepId)> {
         let mut each = Vec::new();
         for (path, id) in named {
@@ -273,7 +275,8 @@ impl Expansion<'_> {
                 }
                 Err(found) => {
                     let message = format!(
-                        "the item of `{}-{}` has {found} at `{pointer}`, a text takes texts, numbers and booleans",
+                        "the item of `{}-{}` has {found} at `{pointer}`, but `$text` accepts only strings, \
+                         numbers and booleans",
                         item.list, item.index
                     );
                     self.fault(path, "BINDING_TYPE", message);
@@ -294,7 +297,7 @@ impl Expansion<'_> {
         let value = item.value.pointer(pointer).or(reference.default.as_ref());
         if value.is_none() {
             let message = format!(
-                "the item of `{}-{}` has nothing at `{pointer}`",
+                "the item of `{}-{}` has no value at `{pointer}`",
                 item.list, item.index
             );
             self.fault(path, "ITEM_MISSING", message);
@@ -302,7 +305,7 @@ impl Expansion<'_> {
         value
     }
 
-    /// Finds the step for an item: `/steps/refund/output/0/id` is `/steps/refund-0/output/id`.
+    /// Redirects a reference to the item's step: `/steps/refund/output/0/id` becomes `/steps/refund-0/output/id`.
     fn redirected(&mut self, path: &str, reference: &Reference) -> Option<Reference> {
         let Place::Output { step, pointer } = &reference.place else {
             return None;
@@ -325,7 +328,8 @@ impl Expansion<'_> {
             .and_then(|index| item_id(step, index))
         else {
             let message = format!(
-                "`{step}` is a step for each of {count} items: their outputs are at `/steps/{step}/output/0` and so on"
+                "`{step}` expands to one step for each of {count} items: reference an output by index, such \
+                 as `/steps/{step}/output/0`"
             );
             self.fault(path, "BINDING_UNKNOWN_OUTPUT", message);
             return None;
@@ -339,8 +343,8 @@ impl Expansion<'_> {
         })
     }
 
-    /// Returns whether the step at hand undoes an item of this list. For it, the list stands for that
-    /// item.
+    /// Returns whether the current step compensates an item of this list. If so, references to the list refer to
+    /// that item.
     fn is_undone(&self, list: &StepId) -> bool {
         self.undone
             .as_ref()
@@ -353,7 +357,7 @@ impl Expansion<'_> {
     }
 }
 
-/// The id of the step for an item, or `None` if it would be too long.
+/// Returns the ID of an item's step, or `None` if it would be too long.
 fn item_id(list: &StepId, index: usize) -> Option<StepId> {
     format!("{list}-{index}").parse().ok()
 }
@@ -370,7 +374,7 @@ fn output(step: &StepId, pointer: &str, default: Option<&Value>) -> Value {
     Value::Object(members)
 }
 
-/// A schema that says what these values have.
+/// Infers a schema from the given values.
 fn described(values: &[&Value]) -> Value {
     let mut types = BTreeSet::new();
     let mut members: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
@@ -399,7 +403,8 @@ fn described(values: &[&Value]) -> Value {
     json!({ "type": types, "properties": members, "items": items })
 }
 
-/// Findings on steps for items. A fault of all items is told once, and any other names its items.
+/// Findings for item steps. A finding shared by all items is reported once. Any other finding lists the affected
+/// items.
 #[derive(Default)]
 pub(super) struct ByItem<'a>(BTreeMap<(&'a StepId, Finding), Vec<usize>>);
 

@@ -1,4 +1,4 @@
-//! Playbooks: finds the one that an intent means, and fills in the parameters of its draft.
+//! Finds the playbook that matches an intent, and substitutes the parameters into its draft.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +22,8 @@ use crate::{
     schema,
 };
 
-/// Finds the playbook that an intent asks for, by name or else by a phrase that its text contains.
-/// Returns `None` if the intent names no playbook and no phrase matches.
+/// Finds the playbook for an intent, by name or otherwise by a phrase in the intent's text. Returns `None` if the
+/// intent specifies no playbook and no phrase matches.
 pub fn playbook_of<'a>(
     text: &str,
     metadata: Option<&Map<String, Value>>,
@@ -49,7 +49,7 @@ pub fn playbook_of<'a>(
             Some([]) | None => Err(one_finding(
                 "/metadata/playbook",
                 "UNKNOWN_PLAYBOOK",
-                format!("no installed skill has the playbook {named}"),
+                format!("no installed skill provides the playbook {named}"),
             )),
             Some(several) => Err(ambiguous(several)),
         };
@@ -72,7 +72,7 @@ pub fn playbook_of<'a>(
 
 type Named<'a> = (&'a InstalledSkill, &'a str, &'a Playbook);
 
-/// The playbooks of the newest enabled version of each skill.
+/// Returns the playbooks of the newest enabled version of each skill.
 fn enabled_playbooks<'a>(
     workspace: &'a WorkspaceId,
     catalogue: &'a Catalogue,
@@ -117,7 +117,10 @@ fn ambiguous(several: &[Named<'_>]) -> Vec<Finding> {
     one_finding(
         "/metadata/playbook",
         "PLAYBOOK_AMBIGUOUS",
-        format!("several playbooks fit: name one of {}", names.join(", ")),
+        format!(
+            "multiple playbooks match: specify one of {}",
+            names.join(", ")
+        ),
     )
 }
 
@@ -127,19 +130,19 @@ fn one_finding(path: &str, code: &str, message: String) -> Vec<Finding> {
     findings.into_sorted()
 }
 
-/// A playbook's draft with its parameters filled in.
+/// A playbook's draft with its parameters substituted.
 pub(super) struct Expanded<'a> {
     pub draft: Value,
     pub origin: PlanSource,
-    /// Pointers to bindings that have findings already.
+    /// Pointers to bindings that already have findings.
     pub reported: BTreeSet<String>,
-    /// The parameters that conditions read. Absent outside a playbook.
+    /// The parameters available to conditions. `None` outside a playbook.
     pub params: Option<Params<'a>>,
 }
 
 pub(super) struct Params<'a> {
     pub schema: &'a Value,
-    /// The given ones, with the defaults of the others.
+    /// The supplied parameters, with defaults applied.
     pub given: Value,
 }
 
@@ -170,7 +173,7 @@ pub(super) fn expand<'a>(
         findings,
     };
     let draft = binding::substitute(forms, &playbook.draft, |path, binding| match binding {
-        // A condition is never what a caller wrote. It reads parameters by itself.
+        // Never substitute caller input into a condition. Conditions read parameters through `params`.
         _ if forms == Forms::All && is_condition(path) => None,
         Binding::Value(reference) => filling.param(path, reference),
         Binding::Text(text) => Some(filling.text(path, text)),
@@ -194,13 +197,13 @@ pub(super) fn expand<'a>(
     }
 }
 
-/// Returns whether a place in a draft is the condition of a step, or in it.
+/// Returns whether a path in a draft is at or below a step's condition.
 fn is_condition(path: &str) -> bool {
     let mut tokens = path.split('/').skip(1);
     (tokens.next(), tokens.nth(1)) == (Some("steps"), Some("when"))
 }
 
-/// Puts the parameters into a draft.
+/// State for substituting parameters into a draft.
 struct Filling<'a> {
     params: &'a Value,
     unfilled: BTreeSet<String>,
@@ -217,7 +220,7 @@ impl Filling<'_> {
             self.unfilled(
                 path,
                 "PARAM_MISSING",
-                format!("the playbook takes `{pointer}` from `metadata.params`, which has no such member"),
+                format!("the playbook requires the parameter `{pointer}`, which is missing from `metadata.params`"),
             );
         }
         value.cloned()
@@ -231,7 +234,7 @@ impl Filling<'_> {
                 self.unfilled(
                     path,
                     "BINDING_TYPE",
-                    format!("a parameter is {found}, a text takes texts, numbers and booleans"),
+                    format!("a parameter is {found}, but `$text` accepts only strings, numbers and booleans"),
                 );
             }
             shown.ok()

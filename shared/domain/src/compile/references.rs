@@ -1,4 +1,4 @@
-//! Checks what the inputs of a step take from other steps: that it exists, and that it fits.
+//! Checks that the step outputs referenced by a step's inputs exist and have compatible types.
 
 use contracts::ids::StepId;
 use serde_json::{Value, json};
@@ -10,8 +10,7 @@ use crate::{
     schema::{self, Described},
 };
 
-/// Checks a binding at `path` in the draft. `input` describes the input that it stands for, if the
-/// action is known.
+/// Checks the binding at `path` in the draft. `input` describes the input that it supplies, if the action is known.
 pub(super) fn check(
     path: &str,
     step: &DraftStep,
@@ -29,12 +28,15 @@ pub(super) fn check(
         Binding::Text(_) if binding.is_known() => return,
         Binding::Text(_) => {
             if !types.is_empty() && !types.contains(&"string") {
-                let message = format!("it is a text, the input takes {}", types.join(" or "));
+                let message = format!(
+                    "`$text` produces a string, but the input requires {}",
+                    types.join(" or ")
+                );
                 findings.add(path, "BINDING_TYPE", message);
             }
             Taker::Text
         }
-        // The worker resolves a secret, and plain data are checked as they are.
+        // Secrets are resolved by the worker, and literals are validated directly.
         Binding::Secret(_) | Binding::Literal(_) => return,
     };
     for Reference { place, default } in binding.references() {
@@ -45,7 +47,7 @@ pub(super) fn check(
             } if *from == step.id => findings.add(
                 path,
                 "SELF_DEPENDENCY",
-                format!("step `{from}` takes `{pointer}` of its own output"),
+                format!("step `{from}` references `{pointer}` of its own output"),
             ),
             Place::Output {
                 step: from,
@@ -53,51 +55,50 @@ pub(super) fn check(
             } => {
                 check_output(path, from, pointer, &taker, all, findings);
             }
-            // The items of a faulty list are not known.
+            // The list was invalid and has not been expanded, so its items are unknown.
             Place::Item(_) if step.for_each.is_some() => {}
             Place::Item(_) => findings.add(
                 path,
                 "ITEM_OUTSIDE_LIST",
-                "there is an item only in a step with `forEach`",
+                "an item can only be referenced in a step with `forEach`",
             ),
             Place::Param(_) => {
                 let written = match taker {
                     Taker::Input(_) => "$param",
                     Taker::Text => "/params",
                 };
-                let message = format!(
-                    "`{written}` stands for a playbook's parameter: write the value itself"
-                );
+                let message =
+                    format!("`{written}` is only available in a playbook: use a literal value");
                 findings.add(path, "PARAM_OUTSIDE_PLAYBOOK", message);
             }
         }
         if let Some(default) = default
             && let Some(kinds) = taker.refuses(&json!({ "type": schema::type_of(default) }))
         {
-            let message = format!("the default is {}, {kinds}", text::kind(default));
+            let message = format!("the default is {}, but {kinds}", text::kind(default));
             findings.add(path, "BINDING_TYPE", message);
         }
     }
 }
 
-/// The place that takes a value.
+/// The consumer of a referenced value.
 enum Taker<'a> {
-    /// An input of these types, or of any type if there are none.
+    /// An input of one of these types, or of any type if the list is empty.
     Input(Vec<&'a str>),
     Text,
 }
 
 impl Taker<'_> {
-    /// Says what is taken instead, if no value of `schema` is.
+    /// Describes the accepted types if no value of `schema` is accepted.
     fn refuses(&self, schema: &Value) -> Option<String> {
         let (types, taken) = match self {
             Self::Input(types) => (
                 types.as_slice(),
-                format!("the input takes {}", types.join(" or ")),
+                format!("the input requires {}", types.join(" or ")),
             ),
             Self::Text => (
                 ["string", "number", "boolean"].as_slice(),
-                "a text takes texts, numbers and booleans".to_owned(),
+                "`$text` accepts only strings, numbers and booleans".to_owned(),
             ),
         };
         let fits = types.is_empty() || schema::may_fit(schema, &json!({ "type": types }));
@@ -117,19 +118,19 @@ fn check_output(
         findings.add(
             path,
             "BINDING_UNKNOWN_STEP",
-            format!("there is no step `{from}`"),
+            format!("unknown step `{from}`"),
         );
         return;
     };
     let Some((_, action)) = producer.action else {
-        // The producing step has a finding of its own: its action is unknown.
+        // The producing step's action is unknown, which is reported separately.
         return;
     };
     match schema::at(&action.output, pointer) {
         Described::Absent => findings.add(
             path,
             "BINDING_UNKNOWN_OUTPUT",
-            format!("the output of step `{from}` has nothing at `{pointer}`"),
+            format!("the output of step `{from}` has no value at `{pointer}`"),
         ),
         Described::As(schema) => {
             if let Some(taken) = taker.refuses(schema) {
@@ -137,7 +138,7 @@ fn check_output(
                 findings.add(
                     path,
                     "BINDING_TYPE",
-                    format!("the output is {types}, {taken}"),
+                    format!("the output has type {types}, but {taken}"),
                 );
             }
         }

@@ -1,4 +1,4 @@
-//! Checks what the steps take that undo others: it must be there whenever they run.
+//! Checks that every output a compensation step references is available whenever that step runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::{
     draft::Findings,
 };
 
-/// The steps that each step needs, and those that these need.
+/// The `needs` of each step, used to compute transitive dependencies.
 pub(super) struct Needs<'a>(BTreeMap<&'a StepId, BTreeSet<StepId>>);
 
 impl<'a> Needs<'a> {
@@ -36,8 +36,8 @@ impl<'a> Needs<'a> {
     }
 }
 
-/// Checks that an output without a default is there when the step runs. All that a step needs was
-/// completed before it, and anything else may not have run.
+/// Checks that each output referenced without a default exists when the compensation step runs. Only the transitive
+/// `needs` of the compensated step are guaranteed to have completed.
 pub(super) fn check(resolved: &Resolved<'_>, needs: &Needs<'_>, findings: &mut Findings) {
     let Some(undone) = &resolved.step.undoes else {
         return;
@@ -54,7 +54,8 @@ pub(super) fn check(resolved: &Resolved<'_>, needs: &Needs<'_>, findings: &mut F
                     format!("{}/with{}", resolved.step.path, bound.path),
                     "BINDING_MAY_BE_ABSENT",
                     format!(
-                        "step `{step}` may not have run when `{undone}` is undone: give a default, or let `{undone}` need it"
+                        "step `{step}` may not have run when `{undone}` is compensated: provide a default, \
+                         or add it to the `needs` of `{undone}`"
                     ),
                 );
             }

@@ -1,4 +1,4 @@
-//! Checks a condition against the schemas of what it reads, before anything runs.
+//! Type-checks a condition at compile time against the schemas of the values that it reads.
 
 use contracts::ids::StepId;
 use serde_json::Value;
@@ -6,20 +6,20 @@ use serde_json::Value;
 use super::syntax::{Each, Expression, Function, Literal, Operation, Parsed};
 use crate::schema::{self, Described, join};
 
-/// The most names that a finding lists.
+/// Maximum number of field names listed in one finding.
 const NAMES_MAX: usize = 20;
 
-/// Describes what a condition may read.
+/// The schemas of the values available to a condition.
 pub struct Scope<'s, F> {
     /// Returns the schema of a step's output, if its action is known.
     pub output: F,
-    /// The schema of the parameters. Absent outside a playbook.
+    /// The schema of the parameters. `None` outside a playbook.
     pub params: Option<&'s Value>,
-    /// Describes the item that the step is for.
+    /// The schema of the step's `forEach` item.
     pub item: Option<&'s Value>,
 }
 
-/// Returns everything that is wrong with a condition, as far as the schemas tell.
+/// Returns all errors in a condition that can be detected from the schemas.
 pub fn faults<'s>(
     parsed: &Parsed,
     scope: Scope<'s, impl Fn(&StepId) -> Option<&'s Value>>,
@@ -36,7 +36,7 @@ pub fn faults<'s>(
     check.faults
 }
 
-/// The kinds of JSON that a value may have.
+/// The set of JSON types that a value may have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Kinds(u8);
 
@@ -53,7 +53,7 @@ impl Kinds {
         (Self::NULL, "`null`"),
         (Self::BOOL, "a boolean"),
         (Self::NUMBER, "a number"),
-        (Self::TEXT, "a text"),
+        (Self::TEXT, "a string"),
         (Self::LIST, "a list"),
         (Self::OBJECT, "an object"),
     ];
@@ -93,7 +93,7 @@ impl std::fmt::Display for Kinds {
     }
 }
 
-/// The knowledge about a value before the run.
+/// The static type information for a value.
 #[derive(Debug, Clone, Copy)]
 struct Known<'s> {
     kinds: Kinds,
@@ -128,12 +128,12 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
     fn expect(&mut self, found: Kinds, expected: Kinds, taker: &str) {
         if !found.overlaps(expected) {
             let verb = if expected == Kinds::BOOL {
-                "is"
+                "must be"
             } else {
-                "takes"
+                "requires"
             };
             let expected = if expected == Kinds::BOOL {
-                "true or false".to_owned()
+                "a boolean".to_owned()
             } else {
                 expected.to_string()
             };
@@ -181,7 +181,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
             }
             Expression::Not(of) => {
                 let of = self.kinds(of);
-                self.expect(of, Kinds::BOOL, "what `!` takes");
+                self.expect(of, Kinds::BOOL, "the operand of `!`");
                 Known::of(Kinds::BOOL)
             }
             Expression::Negative(of) => {
@@ -192,19 +192,19 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
             Expression::And(left, right) | Expression::Or(left, right) => {
                 for side in [left, right] {
                     let side = self.kinds(side);
-                    self.expect(side, Kinds::BOOL, "each side of `&&` and `||`");
+                    self.expect(side, Kinds::BOOL, "each operand of `&&` and `||`");
                 }
                 Known::of(Kinds::BOOL)
             }
             Expression::If(parts) => {
                 let [condition, yes, no] = &**parts;
                 let condition = self.kinds(condition);
-                self.expect(condition, Kinds::BOOL, "what stands before `?`");
+                self.expect(condition, Kinds::BOOL, "the expression before `?`");
                 Known::of(self.kinds(yes).or(self.kinds(no)))
             }
             Expression::Equal(left, right) => {
                 let (left, right) = (self.kinds(left), self.kinds(right));
-                // An optional member is often compared with `null`.
+                // Optional fields are often compared with `null`.
                 if !left.overlaps(right) && left != Kinds::NULL && right != Kinds::NULL {
                     self.faults.push(format!("{left} never equals {right}"));
                 }
@@ -215,7 +215,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
                 let ordered = Kinds::NUMBER.or(Kinds::TEXT).or(Kinds::BOOL);
                 if !left.and(right).overlaps(ordered) {
                     self.faults
-                        .push(format!("{left} is neither more nor less than {right}"));
+                        .push(format!("cannot compare {left} with {right}"));
                 }
                 Known::of(Kinds::BOOL)
             }
@@ -229,7 +229,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
                 let result = left.and(right).and(taken);
                 if result.0 == 0 {
                     self.faults
-                        .push(format!("nothing is calculated from {left} and {right}"));
+                        .push(format!("cannot perform arithmetic on {left} and {right}"));
                     return Known::ANY;
                 }
                 Known::of(result)
@@ -251,7 +251,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
         if !known.kinds.overlaps(Kinds::OBJECT) {
             let kinds = known.kinds;
             self.faults
-                .push(format!("{path} is {kinds} and has no member `{name}`"));
+                .push(format!("{path} is {kinds} and has no field `{name}`"));
             return Known::ANY;
         }
         let Some(schema) = known.schema else {
@@ -263,7 +263,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
             Described::Open | Described::Absent => {
                 let there = names(schema);
                 self.faults
-                    .push(format!("{path} has no `{name}`: it has {there}"));
+                    .push(format!("{path} has no field `{name}`: it has {there}"));
                 Known::ANY
             }
         }
@@ -291,9 +291,9 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
     fn each(&mut self, each: Each, list: &Expression, body: &Expression) -> Known<'s> {
         let list = self.known(list);
         let several = Kinds::LIST.or(Kinds::OBJECT);
-        self.expect(list.kinds, several, "what is looked at one by one");
+        self.expect(list.kinds, several, "iteration");
         let item = if list.kinds.overlaps(Kinds::OBJECT) {
-            // The names of the members are looked at, or the items if it is a list.
+            // Iteration yields an object's field names or a list's items, so the type is unknown.
             Known::ANY
         } else {
             item_of(list)
@@ -302,7 +302,7 @@ impl<'s, F: Fn(&StepId) -> Option<&'s Value>> Check<'s, F> {
         let body = self.kinds(body);
         self.variables.pop();
         if each != Each::Map {
-            self.expect(body, Kinds::BOOL, "what is said of each item");
+            self.expect(body, Kinds::BOOL, "the predicate");
         }
         match each {
             Each::All | Each::Exists | Each::ExistsOne => Known::of(Kinds::BOOL),
@@ -320,8 +320,8 @@ fn item_of(list: Known<'_>) -> Known<'_> {
     }
 }
 
-/// Returns whether a schema lists members and says nothing of others. Its author has no others in
-/// mind, so whoever reads one has mistyped it.
+/// Returns whether a schema lists its fields and has no keyword that covers other fields. Reading an unlisted field
+/// of such a schema is treated as a typo.
 fn lists_members(schema: &Value) -> bool {
     const OTHERS: [&str; 8] = [
         "additionalProperties",
@@ -338,7 +338,7 @@ fn lists_members(schema: &Value) -> bool {
         && !OTHERS.iter().any(|name| schema.get(name).is_some())
 }
 
-/// The members that a schema describes.
+/// Formats the field names of a schema for an error message.
 fn names(schema: &Value) -> String {
     let members = schema.get("properties").and_then(Value::as_object);
     let mut names: Vec<&str> = members
@@ -350,13 +350,13 @@ fn names(schema: &Value) -> String {
     names.truncate(NAMES_MAX);
     let shown: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
     match (shown.is_empty(), rest) {
-        (true, _) => "no members".to_owned(),
+        (true, _) => "no fields".to_owned(),
         (false, 0) => shown.join(", "),
         (false, rest) => format!("{} and {rest} more", shown.join(", ")),
     }
 }
 
-/// A path as it is written in a condition, or a word for anything else.
+/// Formats a path expression as written in the condition, or returns a generic label for other expressions.
 fn written(expression: &Expression) -> String {
     fn path(expression: &Expression) -> Option<String> {
         #[expect(clippy::wildcard_enum_match_arm, reason = "only these are paths")]

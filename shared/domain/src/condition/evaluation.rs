@@ -1,13 +1,13 @@
-//! Decides whether a condition holds. The result follows from the outputs alone, and the work is
-//! bounded: whoever runs out of it gets an error.
+//! The condition evaluator. The result depends only on the outputs, and evaluation fails if it exceeds a fixed cost
+//! limit.
 //!
-//! Whole and other numbers are compared exactly, and may be mixed in calculations. A number that is
-//! too large, or that a conversion would round, is an error. As in every implementation of the language, `false && …` is false and
-//! `true || …` is true, even if the other side is an error.
+//! Integers and doubles are compared exactly and may be mixed in arithmetic. A number that is too large, or that a
+//! conversion would round, is an error. As in every CEL implementation, `false && …` is false and `true || …` is
+//! true even if the other operand is an error.
 
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a value of any other kind is an error"
+    reason = "a value of any other type is an error"
 )]
 
 use std::{cmp::Ordering, rc::Rc};
@@ -22,13 +22,11 @@ use super::{
 };
 use crate::binding::Given;
 
-/// The work for one condition. A look at a value costs one, and so do a few bytes of a text. It is
-/// enough to look at each of the 250,000 numbers in the largest output, and takes less than a tenth
-/// of a second.
+/// The cost limit for one condition. Visiting a value costs one unit, as do a few bytes of a string. The limit is
+/// enough to visit each of the 250,000 numbers in the largest output, and takes less than 100 ms to reach.
 const WORK_MAX: usize = 3_000_000;
 
-/// The work for an item of a list that is made, which takes memory, and the bytes of a text that
-/// cost as much as a value.
+/// The cost of allocating a list item, and the number of string bytes that cost one unit.
 const ITEM_WORK: usize = 8;
 const TEXT_BYTES: usize = 16;
 
@@ -54,13 +52,16 @@ pub(super) fn holds<'a>(
     };
     evaluation.truth(expression).map_err(|fault| match fault {
         Fault::Wrong(why) => why,
-        Fault::TooMuch => "it takes too much work: let a step look at so many values".to_owned(),
+        Fault::TooMuch => {
+            "the evaluation cost limit was exceeded: process this many values in a step instead"
+                .to_owned()
+        }
     })
 }
 
 enum Fault {
     Wrong(String),
-    /// Nothing makes up for this.
+    /// The cost limit was exceeded. Short-circuiting never suppresses this error.
     TooMuch,
 }
 
@@ -72,13 +73,13 @@ fn wrong<T>(why: impl Into<String>) -> Result<T> {
 
 struct Evaluation<'e, F> {
     given: F,
-    /// True if a conversion that would round a number is an error.
+    /// Whether a conversion that would round a number is an error.
     is_exact: bool,
     engine: u32,
     params: &'e Map<String, Value>,
-    /// The item that the step is for.
+    /// The step's `forEach` item.
     item: &'e Value,
-    /// The items that are looked at, the outermost first.
+    /// The current values of the iteration variables, outermost first.
     variables: Vec<Val<'e>>,
     work: usize,
 }
@@ -112,13 +113,13 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             Expression::StepItem => Ok(Val::of(self.item)),
             Expression::Variable(index, name) => match self.variables.get(*index) {
                 Some(item) => Ok(item.clone()),
-                None => wrong(format!("there is no `{name}`")),
+                None => wrong(format!("unknown variable `{name}`")),
             },
             Expression::Member(of, name) => {
                 let of = self.value(of)?;
                 match member(&of, name)? {
                     Some(value) => Ok(Val::of(value)),
-                    None => wrong(format!("there is no member `{name}`")),
+                    None => wrong(format!("field `{name}` does not exist")),
                 }
             }
             Expression::Has(of, name) => {
@@ -128,13 +129,15 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             Expression::Item(of, at) => self.item(of, at),
             Expression::Not(of) => Ok(Val::Bool(!self.truth(of)?)),
             Expression::Negative(of) => match self.value(of)? {
-                Val::Whole(_, Type::Uint) if self.engine > 1 => wrong("`-` does not take a `uint`"),
+                Val::Whole(_, Type::Uint) if self.engine > 1 => {
+                    wrong("`-` cannot be applied to a `uint`")
+                }
                 Val::Whole(whole, Type::Int) if self.engine > 1 => {
                     numbers::in_range(Some(-whole), Type::Int, self.engine).map_err(Fault::Wrong)
                 }
                 Val::Whole(whole, kind) => Ok(Val::Whole(-whole, kind)),
                 Val::Float(float) => Ok(Val::Float(-float)),
-                other => wrong(format!("`-` takes a number, not {}", other.kind())),
+                other => wrong(format!("`-` requires a number, not {}", other.kind())),
             },
             Expression::And(left, right) => {
                 let (left, right) = (self.truth(left), |it: &mut Self| it.truth(right));
@@ -180,11 +183,11 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
     fn truth(&mut self, expression: &'e Expression) -> Result<bool> {
         match self.value(expression)? {
             Val::Bool(value) => Ok(value),
-            other => wrong(format!("it is {}, and not true or false", other.kind())),
+            other => wrong(format!("expected a boolean, found {}", other.kind())),
         }
     }
 
-    /// Joins two answers, of which one `deciding` answer is enough.
+    /// Combines two operands of `&&` or `||`. If either equals `deciding`, that is the result.
     fn decided(
         &mut self,
         deciding: bool,
@@ -208,11 +211,11 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
         if let Some(name) = at.text() {
             return match member(&of, name)? {
                 Some(value) => Ok(Val::of(value)),
-                None => wrong(format!("there is no member `{name}`")),
+                None => wrong(format!("field `{name}` does not exist")),
             };
         }
         let Some(length) = of.length() else {
-            return wrong(format!("{} has no items", of.kind()));
+            return wrong(format!("cannot index into {}", of.kind()));
         };
         let at = match at {
             Val::Float(float) if self.engine > 1 && float.fract() == 0.0 => {
@@ -222,12 +225,19 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
         };
         let Val::Whole(at, _) = at else {
             return wrong(format!(
-                "the place of an item is a whole number, not {}",
+                "a list index must be an integer, not {}",
                 at.kind()
             ));
         };
         let item = usize::try_from(at).ok().and_then(|at| of.item(at));
-        item.map_or_else(|| wrong(format!("there is no item {at} of {length}")), Ok)
+        item.map_or_else(
+            || {
+                wrong(format!(
+                    "index {at} is out of range for a list of length {length}"
+                ))
+            },
+            Ok,
+        )
     }
 
     fn each(&mut self, each: Each, list: &Val<'e>, body: &'e Expression) -> Result<Val<'e>> {
@@ -326,7 +336,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                 unrounded([left, right])?;
                 Ok(compare(left, right) == Some(Ordering::Equal))
             }
-            // Values of two kinds are never equal.
+            // Values of different types are never equal.
             _ => Ok(false),
         }
     }
@@ -342,7 +352,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             found
         } else {
             let (left, right) = (left.kind(), right.kind());
-            return wrong(format!("{left} is neither more nor less than {right}"));
+            return wrong(format!("cannot compare {left} with {right}"));
         };
         Ok(match order {
             Order::Less => found.is_lt(),
@@ -393,7 +403,10 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             };
         }
         let Some(length) = list.length() else {
-            return wrong(format!("nothing is in {}", list.kind()));
+            return wrong(format!(
+                "`in` requires a list or an object, not {}",
+                list.kind()
+            ));
         };
         for index in 0..length {
             if let Some(found) = list.item(index)
@@ -436,7 +449,7 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
             (function, [of, part]) => {
                 let (Some(of), Some(part)) = (of.text(), part.text()) else {
                     let (of, part) = (of.kind(), part.kind());
-                    return wrong(format!("{part} is not looked for in {of}"));
+                    return wrong(format!("cannot search for {part} in {of}"));
                 };
                 Ok(Val::Bool(match function {
                     Function::StartsWith => of.starts_with(part),
@@ -446,12 +459,12 @@ impl<'e, 'a: 'e, F: Fn(&StepId) -> Option<Given<'a>>> Evaluation<'e, F> {
                     }
                 }))
             }
-            _ => wrong("a function has another number of arguments"),
+            _ => wrong("wrong number of arguments in a function call"),
         }
     }
 }
 
-/// The items that are looked at one by one: those of a list, or the names of an object's members.
+/// The values to iterate over: a list's items or an object's field names.
 enum Items<'v, 'e> {
     List(&'v Val<'e>, usize),
     Names(Vec<&'e str>),
@@ -461,13 +474,13 @@ impl<'v, 'e> Items<'v, 'e> {
     fn of(value: &'v Val<'e>) -> Result<Self> {
         if let Val::Object(members) = value {
             let mut names: Vec<&'e str> = members.keys().map(String::as_str).collect();
-            // The order in which somebody wrote them decides nothing.
+            // Sort so that the result does not depend on field order.
             names.sort_unstable();
             return Ok(Self::Names(names));
         }
         match value.length() {
             Some(length) => Ok(Self::List(value, length)),
-            None => wrong(format!("{} has no items", value.kind())),
+            None => wrong(format!("cannot iterate over {}", value.kind())),
         }
     }
 
@@ -493,7 +506,7 @@ impl<'v, 'e> Items<'v, 'e> {
 fn unrounded<'v>(values: impl IntoIterator<Item = &'v Val<'v>>) -> Result<()> {
     if values.into_iter().any(Val::is_too_long) {
         return wrong(
-            "a number has more digits than a double can hold and would be rounded: let a step evaluate it",
+            "a number has more digits than a double can hold and would be rounded: evaluate it in a step instead",
         );
     }
     Ok(())
@@ -502,6 +515,6 @@ fn unrounded<'v>(values: impl IntoIterator<Item = &'v Val<'v>>) -> Result<()> {
 fn member<'e>(of: &Val<'e>, name: &str) -> Result<Option<&'e Value>> {
     match of {
         Val::Object(members) => Ok(members.get(name)),
-        other => wrong(format!("{} has no member `{name}`", other.kind())),
+        other => wrong(format!("{} has no field `{name}`", other.kind())),
     }
 }

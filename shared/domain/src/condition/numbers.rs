@@ -1,4 +1,4 @@
-//! Calculations with the numbers in a condition. A result that is too large is an error.
+//! Arithmetic in conditions. Overflow is an error.
 
 use contracts::canonical::reading::is_exact;
 
@@ -11,7 +11,7 @@ fn wrong<T>(why: &str) -> Result<T, String> {
     Err(why.to_owned())
 }
 
-/// Returns whether an operation on two numbers without fractions is one on doubles.
+/// Returns whether an operation on two whole numbers uses floating-point arithmetic.
 pub(super) fn is_on_doubles(
     operation: Operation,
     left: &Val<'_>,
@@ -22,7 +22,7 @@ pub(super) fn is_on_doubles(
     engine > 1 && matches!(operation, Operation::Divide) && (is_double(left) || is_double(right))
 }
 
-/// Integers and doubles may be mixed. The result is then a double.
+/// Applies an arithmetic operation. Integers and doubles may be mixed, in which case the result is a double.
 pub(super) fn calculate<'e>(
     operation: Operation,
     left: &Val<'_>,
@@ -41,18 +41,18 @@ pub(super) fn calculate<'e>(
     }
     let (Some(of), Some(by)) = (float(left), float(right)) else {
         let (left, right) = (left.kind(), right.kind());
-        return Err(format!("nothing is calculated from {left} and {right}"));
+        return Err(format!("cannot perform arithmetic on {left} and {right}"));
     };
     finite(match operation {
         Operation::Add => of + by,
         Operation::Subtract => of - by,
         Operation::Multiply => of * by,
         Operation::Divide => of / by,
-        Operation::Remainder => return wrong("`%` requires numbers without a fraction"),
+        Operation::Remainder => return wrong("`%` requires whole numbers"),
     })
 }
 
-/// Returns whether a double represents an integer, or a number in a string, with all its digits.
+/// Returns whether an integer, or a number in a string, converts to a double without losing digits.
 pub(super) fn is_convertible(number: &Val<'_>) -> bool {
     let is_safe = |whole: i128| whole.unsigned_abs() <= 1 << 53;
     match (number, number.text()) {
@@ -68,7 +68,7 @@ pub(super) fn double<'e>(of: &Val<'e>) -> Result<Val<'e>, String> {
     match (float(of), of.text()) {
         (Some(float), _) => finite(float),
         (None, Some(text)) => text.parse().map_or_else(|_| no_number(), finite),
-        (None, None) => Err(format!("{} is no number", of.kind())),
+        (None, None) => Err(format!("cannot convert {} to a number", of.kind())),
     }
 }
 
@@ -86,7 +86,7 @@ fn whole(operation: Operation, left: i128, right: i128) -> Result<Option<i128>, 
     Ok(result)
 }
 
-/// Returns a number without a fraction if its type can hold it. Engine 1 has one range for all types.
+/// Checks that a whole number is within the range of its type. Engine 1 uses one range for all types.
 pub(super) fn in_range<'e>(
     whole: Option<i128>,
     kind: Type,
@@ -106,7 +106,7 @@ pub(super) fn in_range<'e>(
 
 #[expect(
     clippy::cast_precision_loss,
-    reason = "whoever mixes whole and other numbers calculates with the latter"
+    reason = "mixed integer and double arithmetic is done in doubles"
 )]
 fn float(value: &Val<'_>) -> Option<f64> {
     match value {
@@ -126,7 +126,7 @@ fn finite<'e>(float: f64) -> Result<Val<'e>, String> {
     if float.is_finite() {
         Ok(Val::Float(float))
     } else {
-        wrong("a number is too large, or divided by zero")
+        wrong("numeric overflow or division by zero")
     }
 }
 
@@ -140,7 +140,7 @@ pub(super) fn int<'e>(of: &Val<'e>, engine: u32) -> Result<Val<'e>, String> {
     match of {
         Val::Whole(whole, _) => in_range(Some(*whole)),
         Val::Float(float) if float.abs() < 1e30 => {
-            #[expect(clippy::cast_possible_truncation, reason = "it is cut on purpose")]
+            #[expect(clippy::cast_possible_truncation, reason = "truncation is intended")]
             let whole = float.trunc() as i128;
             in_range(Some(whole))
         }
@@ -151,11 +151,11 @@ pub(super) fn int<'e>(of: &Val<'e>, engine: u32) -> Result<Val<'e>, String> {
         | Val::Joined(_)
         | Val::List(_)
         | Val::Made(_)
-        | Val::Object(_) => Err(format!("{} is no number", of.kind())),
+        | Val::Object(_) => Err(format!("cannot convert {} to a number", of.kind())),
     }
 }
 
-/// The text itself may be confidential.
+/// Returns a parse error that omits the string, which may be confidential.
 fn no_number<'e>() -> Result<Val<'e>, String> {
-    wrong("a text is no number")
+    wrong("the string is not a valid number")
 }

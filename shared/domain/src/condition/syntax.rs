@@ -1,5 +1,5 @@
-//! What a condition may say. The parser of `cel` reads the text, and only what is known here is
-//! taken over.
+//! The supported subset of CEL. The `cel` crate parses the text, and this module converts the supported expressions
+//! and rejects the rest.
 
 use std::{
     collections::BTreeSet,
@@ -15,11 +15,11 @@ use contracts::ids::StepId;
 
 use super::LENGTH_MAX;
 
-/// Limits on the depth of a condition, and on `all`, `exists` and so on in each other.
+/// Maximum nesting depth of expressions, and of iteration macros such as `all` and `exists`.
 const DEPTH_MAX: usize = 40;
 const EACH_DEPTH_MAX: usize = 2;
 
-/// A condition that can be evaluated.
+/// A parsed condition, ready for evaluation.
 #[derive(Debug)]
 pub struct Parsed {
     pub(super) expression: Expression,
@@ -27,11 +27,11 @@ pub struct Parsed {
     pub steps: BTreeSet<StepId>,
     /// The parameters that it reads.
     pub params: BTreeSet<String>,
-    /// Whether it reads the item that its step is for.
+    /// Whether it reads the step's `forEach` item.
     pub reads_item: bool,
 }
 
-/// The reason why a text is no condition.
+/// An error from parsing a condition.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Malformed(String);
@@ -44,13 +44,13 @@ pub(super) enum Expression {
     Output(StepId),
     /// All parameters that the condition reads.
     Params,
-    /// The item that the step is for.
+    /// The step's `forEach` item.
     StepItem,
-    /// The item that an `all`, `exists` and so on looks at, with its name. They are counted from the
-    /// outermost.
+    /// The iteration variable of a macro such as `all` or `exists`: its index, counted from the outermost macro,
+    /// and its name.
     Variable(usize, String),
     Member(Box<Expression>, String),
-    /// Whether a member is there.
+    /// A test for the presence of a field.
     Has(Box<Expression>, String),
     Item(Box<Expression>, Box<Expression>),
     Not(Box<Expression>),
@@ -63,7 +63,7 @@ pub(super) enum Expression {
     Calculate(Operation, Box<Expression>, Box<Expression>),
     In(Box<Expression>, Box<Expression>),
     Call(Function, Vec<Expression>),
-    /// A list, and what is said of each of its items.
+    /// An iteration macro, with its list and the expression applied to each item.
     Each(Each, Box<Expression>, Box<Expression>),
 }
 
@@ -116,23 +116,23 @@ impl Parsed {
     pub(super) fn of(text: &str) -> Result<Self, Malformed> {
         if text.len() > LENGTH_MAX {
             return malformed(format!(
-                "it has {} bytes, and at most {LENGTH_MAX} are taken: let a step of its own decide",
+                "the condition is {} bytes long, but the limit is {LENGTH_MAX}: move the logic into a separate step",
                 text.len()
             ));
         }
-        // `all` and `has` stay as they are written, because no macro expands them.
+        // No macros are registered, so `all` and `has` are parsed as ordinary calls.
         let env = Env::default().with_optional_support(false);
-        // Anybody may write a condition, and the parser is not ours: a text that breaks it is refused
-        // like any other that it cannot read.
+        // Conditions are untrusted input and the parser is third-party code, so treat a panic like any other parse
+        // error.
         let Ok(read) = catch_unwind(AssertUnwindSafe(|| env.parser().parse(text))) else {
-            return malformed("it cannot be read");
+            return malformed("the condition cannot be parsed");
         };
         let read = read.map_err(|errors| {
             let first = errors.errors.first();
             Malformed(first.map_or_else(
-                || "it cannot be read".to_owned(),
+                || "the condition cannot be parsed".to_owned(),
                 |error| {
-                    // The rest are the names that the grammar has for everything else.
+                    // Drop the list of expected tokens, which uses the grammar's internal names.
                     let message = error.msg.split(" expecting ").next().unwrap_or_default();
                     format!("at character {}: {message}", error.pos.1.max(0))
                 },
@@ -158,14 +158,16 @@ struct Reading {
     steps: BTreeSet<StepId>,
     params: BTreeSet<String>,
     reads_item: bool,
-    /// The names of the items that are looked at here, the outermost first.
+    /// The iteration variables in scope, outermost first.
     variables: Vec<String>,
 }
 
 impl Reading {
     fn expression(&mut self, read: &IdedExpr, depth: usize) -> Result<Expression, Malformed> {
         if depth > DEPTH_MAX {
-            return malformed(format!("more than {DEPTH_MAX} parts are in each other"));
+            return malformed(format!(
+                "the condition is nested more than {DEPTH_MAX} levels deep"
+            ));
         }
         if let Some((of, name)) = member(read) {
             return self.member(of, name, depth);
@@ -183,15 +185,16 @@ impl Reading {
             | Expr::Map(_)
             | Expr::Struct(_)
             | Expr::Comprehension(_)
-            | Expr::Unspecified => malformed("a condition makes no objects of its own"),
+            | Expr::Unspecified => malformed("object literals are not supported in conditions"),
         }
     }
 
-    /// Reads `of.name`.
+    /// Converts the field access `of.name`.
     fn member(&mut self, of: &IdedExpr, name: &str, depth: usize) -> Result<Expression, Malformed> {
         if is_name(of, "steps") {
             return malformed(format!(
-                "`steps.{name}` has only its `output`: write `steps.{name}.output`, or `steps[\"an-id\"].output` for an id with `-` in it"
+                "only the `output` of `steps.{name}` can be read: use `steps.{name}.output`, or \
+                 `steps[\"an-id\"].output` for an ID that contains `-`"
             ));
         }
         if let Some((steps, id)) = member(of)
@@ -201,7 +204,7 @@ impl Reading {
                 Ok(id) if name == "output" => id,
                 Ok(_) => {
                     return malformed(format!(
-                        "`steps.{id}` has no `{name}`: a condition reads its `output`"
+                        "`steps.{id}` has no field `{name}`: a condition can only read its `output`"
                     ));
                 }
                 Err(error) => return malformed(format!("{error}")),
@@ -227,10 +230,11 @@ impl Reading {
                 self.reads_item = true;
                 Ok(Expression::StepItem)
             }
-            "steps" => malformed("`steps` is read one by one: `steps.<id>.output`"),
-            "params" => malformed("`params` are read one by one: `params.<name>`"),
+            "steps" => malformed("`steps` cannot be used as a value: use `steps.<id>.output`"),
+            "params" => malformed("`params` cannot be used as a value: use `params.<name>`"),
             _ => malformed(format!(
-                "there is no `{name}`: a condition reads `steps.<id>.output`, in a playbook `params.<name>`, and beside `forEach` the `item`"
+                "unknown variable `{name}`: use `steps.<id>.output`, `params.<name>` in a playbook, or \
+                 `item` in a step with `forEach`"
             )),
         }
     }
@@ -254,7 +258,7 @@ impl Reading {
                 None => self.expression(of, depth)?,
             };
             let Expression::Member(of, name) = read else {
-                return malformed("`has` takes a member, as in `has(steps.order.output.note)`");
+                return malformed("`has` requires a field, as in `has(steps.order.output.note)`");
             };
             return Ok(Expression::Has(of, name));
         }
@@ -268,7 +272,7 @@ impl Reading {
                 Function::Contains | Function::StartsWith | Function::EndsWith => 2,
             };
             if args.len() != takes {
-                return malformed(format!("`{name}` has another number of arguments"));
+                return malformed(format!("wrong number of arguments for `{name}`"));
             }
             return Ok(Expression::Call(function, args));
         }
@@ -300,16 +304,19 @@ impl Reading {
     ) -> Result<Expression, Malformed> {
         let list = self.expression(list, depth)?;
         let Expr::Ident(name) = &item.expr else {
-            return malformed("the items of a list get a name, as in `all(item, item > 0)`");
+            return malformed(
+                "the first argument must be a variable name, as in `all(item, item > 0)`",
+            );
         };
         if name == "steps" || name == "params" {
             return malformed(format!(
-                "`{name}` has a meaning already: name the items otherwise"
+                "`{name}` is reserved: choose a different variable name"
             ));
         }
         if self.variables.len() >= EACH_DEPTH_MAX {
             return malformed(format!(
-                "more than {EACH_DEPTH_MAX} of `all`, `exists`, `exists_one`, `filter` and `map` are in each other"
+                "`all`, `exists`, `exists_one`, `filter` and `map` can be nested at most {EACH_DEPTH_MAX} \
+                 levels deep"
             ));
         }
         self.variables.push(name.clone());
@@ -319,11 +326,11 @@ impl Reading {
     }
 }
 
-/// Reads `of.name` and `of["name"]`.
+/// Matches `of.name` and `of["name"]`.
 fn member(read: &IdedExpr) -> Option<(&IdedExpr, &str)> {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "only these two name a member"
+        reason = "only these two expressions access a field"
     )]
     match &read.expr {
         Expr::Select(select) if !select.test => Some((&select.operand, &select.field)),
@@ -350,7 +357,9 @@ fn literal(value: &LiteralValue) -> Result<Expression, Malformed> {
         LiteralValue::UInt(value) => Literal::Whole(i128::from(*value.inner()), Type::Uint),
         LiteralValue::Double(value) => Literal::Float(*value.inner()),
         LiteralValue::String(value) => Literal::Text(value.inner().to_owned()),
-        LiteralValue::Bytes(_) => return malformed("outputs have no bytes to compare with"),
+        LiteralValue::Bytes(_) => {
+            return malformed("byte literals are not supported because outputs never contain bytes");
+        }
     }))
 }
 
@@ -409,6 +418,7 @@ fn operator(
 
 fn unknown<T>(name: &str) -> Result<T, Malformed> {
     malformed(format!(
-        "there is no `{name}` here: there are `has`, `size`, `int`, `double`, `contains`, `startsWith`, `endsWith`, `all`, `exists`, `exists_one`, `filter` and `map`"
+        "unknown function `{name}`; supported functions: `has`, `size`, `int`, `double`, `contains`, \
+         `startsWith`, `endsWith`, `all`, `exists`, `exists_one`, `filter` and `map`"
     ))
 }
