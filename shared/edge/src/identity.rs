@@ -1,20 +1,19 @@
-//! Authentication of callers by tokens that an identity provider has signed (JWTs, as in OIDC and
-//! OAuth 2.0). A file names the providers and their rules.
+//! Authenticates callers with tokens signed by an identity provider (JWTs, as in OIDC and OAuth 2.0). A
+//! configuration file lists the providers and their rules.
 //!
-//! Until the signature is verified, a token is used only to find the provider whose keys verify it.
-//! The tokens of unlisted providers are refused, and claims without a mapping grant nothing.
+//! Until its signature is verified, a token is used only to select the provider whose keys should verify it. Tokens
+//! from unlisted providers are rejected, and unmapped claims grant nothing.
 //!
-//! Deliberately absent: secrets shared with a provider (HMAC), unsigned tokens, encrypted tokens,
-//! and questions to the provider about a token (introspection). A token is valid until it expires,
-//! unless the file revokes it.
+//! Shared secrets (HMAC), unsigned tokens, encrypted tokens and token introspection are deliberately unsupported. A
+//! token is valid until it expires, unless the file revokes it.
 //!
-//! * [`document`]: the file
-//! * [`token`]: parsing of tokens; [`invalid`]: reasons to refuse one
-//! * [`key_set`], [`remote`]: the sources of the providers' public keys
-//! * [`keys`], [`signature`]: verification with these keys, by the crate `jsonwebtoken`
-//! * [`claims`]: the principal that a valid token stands for
-//! * [`sign_in`]: sign-ins of people at a provider; [`kept`]: the claims that a session keeps
-//! * [`fetch`]: requests to a provider
+//! * [`document`]: the file format
+//! * [`token`]: token parsing; [`invalid`]: reasons for rejecting a token
+//! * [`key_set`], [`remote`]: sources of the providers' public keys
+//! * [`keys`], [`signature`]: signature verification with the `jsonwebtoken` crate
+//! * [`claims`]: the mapping from a valid token to a principal
+//! * [`sign_in`]: user sign-in through a provider; [`kept`]: the claims stored in a session
+//! * [`fetch`]: HTTP requests to a provider
 
 mod claims;
 pub mod document;
@@ -58,21 +57,18 @@ pub use self::{
     token::is_alike,
 };
 
-/// The maximum number of refused tokens logged in a second, so that nobody can flood the log with garbage.
+/// The maximum number of rejected tokens logged per second, so that invalid tokens cannot flood the log.
 const TOLD_A_SECOND_MAX: u32 = 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ProvidersError {
-    #[error("cannot read the identity providers in `{path}`")]
+    #[error("cannot read the identity providers file `{path}`")]
     Unreadable {
         path: String,
         #[source]
         source: io::Error,
     },
-    #[error(
-        "the identity providers in `{path}` are not as they should be: {}",
-        listed(faults)
-    )]
+    #[error("invalid identity providers file `{path}`: {}", listed(faults))]
     Faulty { path: String, faults: Vec<Finding> },
 }
 
@@ -84,12 +80,12 @@ fn listed(faults: &[Finding]) -> String {
     faults.collect::<Vec<_>>().join("; ")
 }
 
-/// The identity providers of the file, which is read again when it changes.
+/// The configured identity providers. The file is reloaded when it changes.
 pub struct Providers {
     path: PathBuf,
     watched: Watched<Vec<Trusted>>,
-    /// Providers whose keys were opened although the file was refused for the faults of others.
-    /// They are kept so that their keys are not opened again each time the file is read.
+    /// Providers whose key sets were opened before the file was rejected for errors in other providers. They are
+    /// cached so that each reload attempt does not open the key sets again.
     waiting: Mutex<Vec<Trusted>>,
     told: Mutex<LogQuota>,
 }
@@ -98,7 +94,7 @@ pub struct Providers {
 struct Trusted {
     provider: Provider,
     keys: Arc<KeySet>,
-    /// Present if people can sign in at the provider.
+    /// The OIDC client, if the provider supports sign-in.
     client: Option<Arc<Client>>,
 }
 
@@ -108,14 +104,18 @@ struct LogQuota {
 }
 
 impl Providers {
-    /// Reads the file, which must exist.
+    /// Loads the file, which must exist.
     pub fn load(path: &Path) -> Result<Self, ProvidersError> {
         let paths = vec![path.to_owned()];
         let mut waiting = Vec::new();
         let read = || read(path, &[], &mut waiting);
         Ok(Self {
             path: path.to_owned(),
-            watched: Watched::load("the identity providers stay", paths, read)?,
+            watched: Watched::load(
+                "the identity providers could not be reloaded and stay",
+                paths,
+                read,
+            )?,
             waiting: Mutex::default(),
             told: Mutex::new(LogQuota {
                 since: Instant::now(),
@@ -124,7 +124,7 @@ impl Providers {
         })
     }
 
-    /// Returns the token's principal, if the token is valid at `now`.
+    /// Returns the token's principal if the token is valid at `now`.
     pub async fn authenticate(&self, text: &str, now: Timestamp) -> Result<Principal, Invalid> {
         match Token::parse(text) {
             Ok(token) => {
@@ -151,13 +151,15 @@ impl Providers {
         })
     }
 
-    /// Logs the refusal for the operator, who can see there why a caller is refused. Text from the
-    /// token is escaped.
+    /// Logs why a token was rejected, for operators. Values from the token are escaped.
     pub(crate) fn tell(&self, reason: Invalid, token: Option<&Token<'_>>) {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         if told.since.elapsed() >= Duration::from_secs(1) {
             if let Some(more @ 1..) = told.lines.checked_sub(TOLD_A_SECOND_MAX) {
-                tracing::info!(more, "tokens were refused that are not told of one by one");
+                tracing::info!(
+                    more,
+                    "more tokens were rejected but not logged individually"
+                );
             }
             *told = LogQuota {
                 since: Instant::now(),
@@ -176,12 +178,12 @@ impl Providers {
             kid = kid.map(shown),
             setting,
             found = found.map(|found| shown(&found)),
-            "a token is refused: {reason}"
+            "token rejected: {reason}"
         );
     }
 }
 
-/// Finds the provider that has signed the token, and verifies its signature.
+/// Finds the provider that issued the token and verifies the signature.
 async fn genuine<'a>(all: &'a [Trusted], token: &Token<'_>) -> Result<&'a Trusted, Invalid> {
     let issuer = token.claims.get("iss").and_then(Value::as_str);
     let trusted = all
@@ -204,8 +206,8 @@ async fn genuine<'a>(all: &'a [Trusted], token: &Token<'_>) -> Result<&'a Truste
     Ok(trusted)
 }
 
-/// The setting in the file that the token does not match, and the token's own value. An operator
-/// who has set it wrongly can see the right value in the log.
+/// Returns the setting that the token does not match and the token's actual value, so that an operator can correct
+/// a misconfiguration from the log.
 fn unfit(reason: Invalid, token: &Token<'_>) -> Option<(&'static str, String)> {
     let claim = |name: &str| match token.claims.get(name)? {
         Value::String(text) => Some(text.clone()),
@@ -255,8 +257,8 @@ fn unfit(reason: Invalid, token: &Token<'_>) -> Option<(&'static str, String)> {
     Some(found)
 }
 
-/// Compares media types. The prefix `application/` is optional, and case is ignored (RFC 7515,
-/// section 4.1.9).
+/// Returns `true` if `found` is one of the media types. The `application/` prefix is optional and case is ignored
+/// (RFC 7515, section 4.1.9).
 fn is_among(types: &[String], found: &str) -> bool {
     let short = |text: &str| {
         let lower = text.to_ascii_lowercase();
@@ -273,8 +275,8 @@ fn shown(text: &str) -> String {
     clipped.escape_debug().to_string()
 }
 
-/// Reads the file. Keys that were fetched before are kept if the file describes them as before,
-/// whether their provider is in use or still `waiting` for the faults of others to be corrected.
+/// Reads the file. Previously fetched keys are reused if their configuration is unchanged, whether the provider is
+/// active or still `waiting` for errors in other providers to be fixed.
 fn read(
     path: &Path,
     before: &[Trusted],
@@ -283,11 +285,11 @@ fn read(
     let shown = || path.display().to_string();
     let bytes = match fs::read(path) {
         Ok(bytes) => bytes,
-        // The file was removed while in use, so its providers are no longer trusted.
+        // The file was deleted at runtime, so stop trusting its providers.
         Err(error) if error.kind() == io::ErrorKind::NotFound && !before.is_empty() => {
             tracing::error!(
                 path = shown(),
-                "the identity providers are gone: nobody is let in by them"
+                "the identity providers file was removed: tokens from these providers are now rejected"
             );
             return Ok(Vec::new());
         }

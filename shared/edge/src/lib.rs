@@ -1,13 +1,12 @@
-//! The edge of a service: its callers over HTTP and NATS, and the operators who start and watch it.
+//! The external interfaces of a service: HTTP and NATS for callers, and configuration and monitoring for operators.
 //!
-//! * [`serve`], [`config`]: a service as a process, and its settings
+//! * [`serve`], [`config`]: the service process and its settings
 //! * [`probes`]: health and metrics endpoints
-//! * [`http`]: the HTTP side of intake and projector
+//! * [`http`]: the HTTP layer of intake and projector
 //! * [`micro`]: the same operations over NATS
-//! * [`principals`], [`identity`]: authentication of callers, by tokens from a file or from
-//!   identity providers
-//! * [`session`]: sessions of browsers
-//! * [`watched`]: files that are read again after a change
+//! * [`principals`], [`identity`]: authentication with tokens from a file or from identity providers
+//! * [`session`]: browser sessions
+//! * [`watched`]: files that are reloaded when they change
 
 pub mod config;
 pub mod http;

@@ -1,5 +1,4 @@
-//! The meaning of a token's claims: whether it is valid now and for this service, and the principal
-//! that it stands for.
+//! Validates a token's time and audience claims, and maps the claims to a principal.
 
 use std::{collections::BTreeSet, fmt::Write as _};
 
@@ -17,7 +16,7 @@ use super::{
 };
 use crate::principals::Principal;
 
-/// Derives the principal from the claims of a token whose signature was verified.
+/// Derives the principal from the claims of a token whose signature has been verified.
 pub fn principal(
     provider: &Provider,
     claims: &Value,
@@ -30,7 +29,7 @@ pub fn principal(
     vouched(provider, claims)
 }
 
-/// Derives the principal from claims whose times and audience were checked when somebody signed in.
+/// Derives the principal from claims whose times and audience have already been checked, such as at sign-in.
 pub fn vouched(provider: &Provider, claims: &Value) -> Result<Principal, Invalid> {
     let named = provider.principal.of(claims).and_then(Value::as_str);
     let named = named.ok_or(Invalid::NoPrincipal)?;
@@ -51,8 +50,8 @@ pub fn vouched(provider: &Provider, claims: &Value) -> Result<Principal, Invalid
     })
 }
 
-/// Returns true if Entra ID replaced a claim that the provider's rules map with a reference to Microsoft
-/// Graph. It does so for a user with more than 200 groups.
+/// Returns `true` if Entra ID replaced a mapped claim with a reference to Microsoft Graph, which it does for users
+/// in more than 200 groups.
 pub fn has_group_overage(provider: &Provider, claims: &Value) -> bool {
     let roles = provider.roles.iter().map(|rule| &rule.claim);
     let mut pointers = roles.chain(provider.grants.iter().map(|rule| &rule.claim));
@@ -91,13 +90,13 @@ pub fn in_seconds(now: Timestamp) -> u64 {
     u64::try_from(now.as_millis()).unwrap_or(0) / 1000
 }
 
-/// The second from which a token with these claims is refused.
+/// Returns the Unix time in seconds from which a token with these claims is rejected.
 pub fn end(provider: &Provider, claims: &Value) -> Result<u64, Invalid> {
     let end = seconds(claims, "exp")?.ok_or(Invalid::NoEnd)?;
     Ok(end.saturating_add(provider.clock_skew_seconds.into()))
 }
 
-/// A time in seconds since 1970. Some issuers write fractions, which are cut off.
+/// Reads a claim as a Unix time in seconds. Fractional seconds, which some issuers emit, are truncated.
 fn seconds(claims: &Value, name: &str) -> Result<Option<u64>, Invalid> {
     let Some(value) = claims.get(name) else {
         return Ok(None);
@@ -112,7 +111,7 @@ fn seconds(claims: &Value, name: &str) -> Result<Option<u64>, Invalid> {
     }
 }
 
-/// Returns true if a token with these claims is meant for one of the audiences.
+/// Returns `true` if the `aud` claim contains one of `audiences`.
 pub fn is_for(claims: &Value, audiences: &[String]) -> bool {
     let is_ours = |audience: &Value| {
         let audience = audience.as_str();
@@ -168,8 +167,8 @@ fn kind(provider: &Provider, claims: &Value) -> Result<ActorType, Invalid> {
     kind.copied().ok_or(Invalid::NoType)
 }
 
-/// The id of a principal: unique to this provider, and different for every value of the claim.
-/// Characters that an id cannot contain are written as `+` and two hexadecimal digits for each byte.
+/// Builds a principal ID that is unique to the provider and the claim value. Each byte that is not allowed in an ID
+/// is escaped as `+` followed by two hexadecimal digits.
 fn id(provider: &str, named: &str) -> Result<PrincipalId, Invalid> {
     if named.is_empty() {
         return Err(Invalid::NoPrincipal);
@@ -186,7 +185,7 @@ fn id(provider: &str, named: &str) -> Result<PrincipalId, Invalid> {
     id.parse().map_err(|_| Invalid::LongPrincipal)
 }
 
-/// The grants that the file maps the claims to. An agent never gets the right to vote.
+/// Maps the claims to grants as configured. Agents never receive the grant to vote.
 fn grants(provider: &Provider, claims: &Value, kind: ActorType) -> BTreeSet<String> {
     let roles = mapped(provider.roles.as_ref(), claims);
     let of_roles = roles
@@ -212,7 +211,7 @@ fn mapped<'a, T>(
     })
 }
 
-/// The names that a claim holds: an array of texts, or one text with spaces between.
+/// Returns the names in a claim, which is either an array of strings or a space-separated string.
 pub fn names<'a>(pointer: &Pointer, claims: &'a Value) -> impl Iterator<Item = &'a str> + use<'a> {
     let names: Vec<&str> = match pointer.of(claims) {
         Some(Value::Array(names)) => names.iter().filter_map(Value::as_str).collect(),

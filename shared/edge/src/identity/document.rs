@@ -1,4 +1,4 @@
-//! The file of identity providers: the issuers whose tokens are accepted, and the mapping of their claims.
+//! The identity providers file: the issuers whose tokens are accepted and how their claims are mapped.
 
 use std::{collections::BTreeMap, net::IpAddr, path::PathBuf};
 
@@ -16,10 +16,10 @@ use crate::http::{
 /// The maximum size of the file.
 pub const BYTES_MAX: usize = 1024 * 1024;
 
-/// Stands for any workspace but the global one in [`Workspace::among`].
+/// The wildcard in [`Workspace::among`]. Matches every workspace except the global one.
 const ANY: &str = "*";
 
-/// The file.
+/// The identity providers whose tokens are accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(extend("$id" = "urn:control-plane:configuration:identity-providers"))]
@@ -28,72 +28,71 @@ pub struct Document {
     pub providers: Vec<Provider>,
 }
 
-/// Someone whose signed tokens (JWT) are let in.
+/// An identity provider whose signed tokens (JWTs) are accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Provider {
-    /// Stands before the id of each of its principals, as `<name>:<claim>`, so that no two
-    /// providers and no principal of the principals file can be taken for each other.
+    /// The provider name. Principal IDs have the form `<name>:<claim>`, so they cannot collide with those of other
+    /// providers or of the principals file.
     #[schemars(regex(pattern = "^[a-z0-9][a-z0-9-]{0,31}$"))]
     pub name: String,
-    /// What the claim `iss` has to be, to the letter.
+    /// The required value of the `iss` claim. Must match exactly.
     #[schemars(length(min = 1, max = 512))]
     pub issuer: String,
-    /// One of these has to be in the claim `aud`.
+    /// The accepted audiences. The `aud` claim must contain at least one.
     #[schemars(length(min = 1, max = 16), inner(length(min = 1, max = 512)))]
     pub audiences: Vec<String>,
-    /// The provider's own document, `<issuer>/.well-known/openid-configuration`, names them where this is
-    /// left out, or has neither `file` nor `url`.
+    /// The source of the provider's public keys. If omitted, or if neither `file` nor `url` is set, the keys are
+    /// discovered through `<issuer>/.well-known/openid-configuration`.
     #[serde(default)]
     pub keys: Keys,
-    /// What its tokens may be signed with. A key is only used for what it is made for.
+    /// The accepted signature algorithms. A key is used only with the algorithm that it is intended for.
     #[schemars(length(min = 1))]
     pub algorithms: Vec<Algorithm>,
-    /// What the header `typ` may be; a token without one is taken too.
+    /// The accepted values of the `typ` header. Tokens without this header are also accepted.
     #[serde(default = "usual_types")]
     #[schemars(length(min = 1, max = 8))]
     pub types: Vec<String>,
-    /// By how much the provider's clock and this one may differ.
+    /// The allowed clock skew between the provider and this service, in seconds.
     #[serde(default = "usual_skew")]
     #[schemars(range(max = 300))]
     pub clock_skew_seconds: u32,
-    /// For how long a token may be good: it cannot be taken back, but here.
+    /// The maximum token lifetime, in seconds. An issued token can be revoked only in this file.
     #[serde(default = "usual_lifetime")]
     #[schemars(range(min = 1, max = 2_592_000))]
     pub max_lifetime_seconds: u32,
-    /// Where in the claims the principal is named, such as `/sub`.
+    /// A JSON pointer to the claim that identifies the principal, such as `/sub`.
     pub principal: Pointer,
     pub workspace: Workspace,
     #[serde(rename = "type")]
     pub kind: Kind,
-    /// From the provider's names to the roles of `schemas/grants.md`. What is not named here
-    /// grants nothing.
+    /// Maps claim values to the roles in `schemas/grants.md`. Unmapped values grant nothing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roles: Option<Mapped<Role>>,
-    /// From the provider's names to grants, those of the registry and any that policies name as
-    /// approvers.
+    /// Maps claim values to grants: those in the registry, and any that policies require of approvers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grants: Option<Mapped<String>>,
-    /// Whose tokens are refused although they are not over.
+    /// Tokens to reject even though they have not expired.
     #[serde(default)]
     pub revoked: Revoked,
-    /// Lets people sign in to the console at the provider.
+    /// Enables sign-in to the console through this provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sign_in: Option<SignIn>,
 }
 
-/// The console as a client of the provider: by the authorization code flow, with PKCE. The provider has to
-/// know `<address of the console>/session/oidc/callback` as a redirect URI.
+/// The console's OIDC client settings, for the authorization code flow with PKCE. Register `<console
+/// URL>/session/oidc/callback` as a redirect URI with the provider.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SignIn {
     #[schemars(length(min = 1, max = 512))]
     pub client_id: String,
-    /// Holds the client's secret, if it has one. Read at each sign-in.
+    /// A file that contains the client secret, if the client has one. Read at each sign-in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_secret_file: Option<PathBuf>,
-    /// The token of the provider that says who it is and what they may do. An access token has to fit this
-    /// file as that of any caller does. An ID token is always meant for the client, whatever `audiences` says.
+    /// Which token supplies the user's identity and permissions. An access token must satisfy the same rules in
+    /// this file as any caller's token. An ID token must always have the client as its audience, regardless of
+    /// `audiences`.
     #[serde(default)]
     pub token: TokenKind,
     #[serde(default = "usual_scopes")]
@@ -102,10 +101,10 @@ pub struct SignIn {
         inner(regex(pattern = "^[!#-\\[\\]-~]{1,256}$"))
     )]
     pub scopes: Vec<String>,
-    /// Parameters that the provider wants with the question, such as `audience`.
+    /// Additional parameters for the authorization request, such as `audience`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parameters: BTreeMap<String, String>,
-    /// The length of a session.
+    /// The session lifetime, in seconds.
     #[serde(default = "usual_session")]
     #[schemars(range(min = 60, max = 2_592_000))]
     pub session_seconds: u32,
@@ -119,7 +118,7 @@ pub enum TokenKind {
     Id,
 }
 
-/// The parameters of the question that belong to the flow.
+/// The authorization request parameters that are reserved by the flow.
 const OF_THE_FLOW: [&str; 10] = [
     "response_type",
     "response_mode",
@@ -143,34 +142,34 @@ impl Pointer {
         claims.pointer(&self.0)
     }
 
-    /// The names of the members that lead to the claim.
+    /// Returns the field names on the path to the claim.
     pub fn names(&self) -> impl Iterator<Item = String> {
         let names = self.0.split('/').skip(1);
         names.map(|name| name.replace("~1", "/").replace("~0", "~"))
     }
 }
 
-/// The provider's public keys (JWKS): in a file, at a URL, or at the one that the provider names.
+/// The source of the provider's public keys (JWKS): a file, a URL or OIDC discovery.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Keys {
-    /// Read again when it changes.
+    /// The path of a JWKS file. Reloaded when it changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<PathBuf>,
-    /// `https:`, or `http:` on this machine. Redirects are not followed.
+    /// The JWKS URL. Must use `https:`, or `http:` with a loopback address. Redirects are not followed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
-    /// Authorities that may vouch for the provider's server (PEM), read again when the file changes; the
-    /// machine's own where it is left out.
+    /// CA certificates (PEM) used to verify the provider's server. Reloaded when the file changes. Defaults to the
+    /// system trust store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_file: Option<PathBuf>,
-    /// How long to wait at least before the keys are fetched again because a token names an
-    /// unknown one, or names none and is not signed with one that is known.
+    /// The minimum interval between key fetches, in seconds. A fetch is triggered by a token that specifies an
+    /// unknown key, or that specifies no key and is not signed with a known one.
     #[serde(default = "usual_refetch")]
     #[schemars(range(min = 1, max = 3600))]
     pub refetch_seconds: u32,
-    /// How old the keys may become before they are fetched again with the next token. A key that
-    /// the provider takes back is good here for about as long.
+    /// How long keys are cached, in seconds, before the next token triggers a fetch. A key that the provider
+    /// withdraws is still accepted for about this long.
     #[serde(default = "usual_age")]
     #[schemars(range(min = 1, max = 86_400))]
     pub max_age_seconds: u32,
@@ -203,7 +202,7 @@ pub enum Algorithm {
 }
 
 impl Algorithm {
-    /// Returns `None` for all other algorithms, above all for `none` and those with shared secrets.
+    /// Parses a supported algorithm. Returns `None` for all others, notably `none` and shared-secret algorithms.
     pub fn parse(text: &str) -> Option<Self> {
         match text {
             "RS256" => Some(Self::Rs256),
@@ -226,7 +225,7 @@ impl From<Algorithm> for jsonwebtoken::Algorithm {
     }
 }
 
-/// The workspace of the provider's principals: one for all, or by a claim.
+/// The workspace of the provider's principals: either a constant or the value of a claim.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Workspace {
@@ -234,7 +233,7 @@ pub struct Workspace {
     pub constant: Option<WorkspaceId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claim: Option<Pointer>,
-    /// What the claim may name; `*` is every workspace but `global`.
+    /// The workspaces that the claim may specify. `*` matches every workspace except `global`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub among: Vec<String>,
 }
@@ -247,7 +246,7 @@ impl Workspace {
     }
 }
 
-/// What the provider's principals are: all the same, or by a claim.
+/// The type of the provider's principals: either a constant or derived from a claim.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Kind {
@@ -255,12 +254,12 @@ pub struct Kind {
     pub constant: Option<ActorType>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub claim: Option<Pointer>,
-    /// What the claim's values stand for. A token with another value is refused.
+    /// Maps claim values to principal types. A token with any other value is rejected.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub values: BTreeMap<String, ActorType>,
 }
 
-/// A claim that holds names: an array of texts, or one text with spaces between.
+/// A mapping for the names in a claim. The claim is an array of strings or a space-separated string.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Mapped<T> {
@@ -268,14 +267,14 @@ pub struct Mapped<T> {
     pub values: BTreeMap<String, Vec<T>>,
 }
 
-/// What counts no more, with effect within a second.
+/// Revoked tokens and subjects. Changes take effect within a second.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Revoked {
-    /// Values of the claim `jti`.
+    /// Revoked values of the `jti` claim.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ids: Vec<String>,
-    /// Values of the claim `sub`, or of the claim that names the principal.
+    /// Revoked values of the `sub` claim or of the claim that identifies the principal.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub subjects: Vec<String>,
 }
@@ -288,7 +287,7 @@ fn usual_skew() -> u32 {
     60
 }
 
-/// The longest default lifetime among the known providers: Auth0's.
+/// Returns the longest default lifetime among well-known providers, which is Auth0's.
 fn usual_lifetime() -> u32 {
     86_400
 }
@@ -297,7 +296,7 @@ fn usual_scopes() -> Vec<String> {
     vec!["openid".to_owned()]
 }
 
-/// A working day.
+/// Returns the length of a working day.
 fn usual_session() -> u32 {
     8 * 60 * 60
 }
@@ -311,10 +310,10 @@ fn usual_age() -> u32 {
 }
 
 impl Document {
-    /// Parses the file, or reports all its faults, each with its place.
+    /// Parses the file, or reports every error with its path.
     pub fn parse(bytes: &[u8]) -> Result<Self, Vec<Finding>> {
         if bytes.len() > BYTES_MAX {
-            let message = format!("the file may have at most {BYTES_MAX} bytes");
+            let message = format!("the file exceeds the limit of {BYTES_MAX} bytes");
             return Err(vec![finding(String::new(), INVALID_VALUE, message)]);
         }
         let members = body::parse(bytes).map_err(|problem| {
@@ -343,10 +342,10 @@ impl Document {
                 faults.push(finding(path, INVALID_VALUE, message.to_owned()));
             };
             if before.iter().any(|other| other.name == provider.name) {
-                fault("name", "another provider has this name");
+                fault("name", "another provider already uses this name");
             }
             if before.iter().any(|other| other.issuer == provider.issuer) {
-                fault("issuer", "another provider has this issuer");
+                fault("issuer", "another provider already uses this issuer");
             }
             check_keys(provider, &mut fault);
             check_workspace(&provider.workspace, &mut fault);
@@ -354,7 +353,10 @@ impl Document {
             match (&provider.kind.constant, &provider.kind.claim) {
                 (Some(_), None) if provider.kind.values.is_empty() => {}
                 (None, Some(_)) if !provider.kind.values.is_empty() => {}
-                (_, _) => fault("type", "give `constant`, or `claim` and `values`"),
+                (_, _) => fault(
+                    "type",
+                    "set either `constant`, or both `claim` and `values`",
+                ),
             }
         }
         faults
@@ -365,22 +367,25 @@ fn check_keys(provider: &Provider, fault: &mut impl FnMut(&str, &str)) {
     let keys = &provider.keys;
     match (&keys.file, &keys.url) {
         (Some(_), None) if keys.ca_file.is_none() => {}
-        (Some(_), None) => fault("keys/caFile", "a file needs no authority: leave this out"),
+        (Some(_), None) => fault(
+            "keys/caFile",
+            "`caFile` cannot be combined with `file`: remove it",
+        ),
         (None, Some(url)) => {
             if !is_fetchable(url) {
                 fault(
                     "keys/url",
-                    "use `https:`, or `http:` with an address of this machine; without user, \
-                     password and fragment",
+                    "use an `https:` URL, or `http:` with a loopback address, without a user name, password \
+                     or fragment",
                 );
             }
         }
         (None, None) if is_fetchable(&provider.issuer) => {}
         (None, None) => fault(
             "keys",
-            "give `file` or `url`: the issuer is no `https:` address to ask for its keys",
+            "set `file` or `url`: key discovery requires an `https:` issuer URL",
         ),
-        (Some(_), Some(_)) => fault("keys", "give `file` or `url`"),
+        (Some(_), Some(_)) => fault("keys", "set either `file` or `url`, not both"),
     }
 }
 
@@ -389,21 +394,21 @@ fn check_sign_in(provider: &Provider, fault: &mut impl FnMut(&str, &str)) {
         return;
     };
     if !is_fetchable(&provider.issuer) {
-        let message = "the issuer is no `https:` address to ask where people sign in";
+        let message = "sign-in requires an `https:` issuer URL for endpoint discovery";
         fault("signIn", message);
     }
     if !sign_in.scopes.iter().any(|scope| scope == "openid") {
-        fault("signIn/scopes", "`openid` has to be among them");
+        fault("signIn/scopes", "the scopes must include `openid`");
     }
     for name in sign_in.parameters.keys() {
         if OF_THE_FLOW.contains(&name.as_str()) {
             let place = format!("signIn/parameters/{name}");
-            fault(&place, "the console sets this itself: leave it out");
+            fault(&place, "this parameter is set by the console: remove it");
         }
     }
 }
 
-/// The address of a provider's own configuration document (`OpenID` Connect Discovery, section 4).
+/// Returns the URL of a provider's discovery document (`OpenID` Connect Discovery, section 4).
 pub(super) fn discovery(issuer: &str) -> String {
     let issuer = issuer.trim_end_matches('/');
     format!("{issuer}/.well-known/openid-configuration")
@@ -413,20 +418,23 @@ fn check_workspace(workspace: &Workspace, fault: &mut impl FnMut(&str, &str)) {
     match (&workspace.constant, &workspace.claim) {
         (Some(_), None) if workspace.among.is_empty() => {}
         (None, Some(_)) if !workspace.among.is_empty() => {}
-        (_, _) => fault("workspace", "give `constant`, or `claim` and `among`"),
+        (_, _) => fault(
+            "workspace",
+            "set either `constant`, or both `claim` and `among`",
+        ),
     }
     for (at, allowed) in workspace.among.iter().enumerate() {
         if allowed != ANY && allowed.parse::<WorkspaceId>().is_err() {
             fault(
                 &format!("workspace/among/{at}"),
-                "name a workspace, or `*` for all but `global`",
+                "specify a workspace, or `*` for all workspaces except `global`",
             );
         }
     }
 }
 
-/// Returns `true` if keys may be fetched from this URL. If others on the network could replace the
-/// keys, they could let anybody in.
+/// Returns `true` if it is safe to fetch keys from this URL. An attacker on the network who could replace the keys
+/// could authenticate as anyone.
 pub(super) fn is_fetchable(url: &str) -> bool {
     let Ok(url) = Url::parse(url) else {
         return false;

@@ -1,4 +1,4 @@
-//! Requests to an identity provider. They are limited in time and size and follow no redirects.
+//! HTTP requests to an identity provider. They have time and size limits and do not follow redirects.
 
 use std::{
     path::{Path, PathBuf},
@@ -12,16 +12,16 @@ use serde_json::{Map, Value};
 use super::{document::discovery, key_set::KeySetError, keys::BYTES_MAX};
 use crate::{http::body, watched::Watched};
 
-/// The time limit of a request. The answer is small, and a caller is waiting for it.
+/// The request timeout. Responses are small, and a caller is waiting.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
 /// The HTTP client for one provider.
 pub struct Fetcher {
-    /// The first address that is asked. Its scheme decides whether authorities are needed.
+    /// The first URL requested. Its scheme determines whether CA certificates are needed.
     url: String,
-    /// The authorities that may vouch for the server, if the configuration names any.
+    /// The CA certificates used to verify the server, if configured.
     ca_file: Option<PathBuf>,
-    /// The client is built again when `ca_file` changes.
+    /// The HTTP client, rebuilt when `ca_file` changes.
     client: Watched<reqwest::Client>,
 }
 
@@ -29,15 +29,15 @@ pub struct Fetcher {
 pub enum FetchError {
     #[error("the request failed: {}", outbound::cause(.0))]
     Http(reqwest::Error),
-    #[error("the answer is {0}")]
+    #[error("unexpected response status {0}")]
     Status(StatusCode),
-    #[error("the answer has more than {BYTES_MAX} bytes")]
+    #[error("the response exceeds the limit of {BYTES_MAX} bytes")]
     TooLong,
-    #[error("the answer is no JSON object")]
+    #[error("the response is not a JSON object")]
     Form,
-    #[error("the answer does not say {0}")]
+    #[error("discovery did not return {0}")]
     Undiscovered(&'static str),
-    #[error("the provider calls itself `{0}`: set `issuer` to that, to the letter")]
+    #[error("the provider reports its issuer as `{0}`: set `issuer` to exactly this value")]
     OtherIssuer(String),
 }
 
@@ -46,7 +46,11 @@ impl Fetcher {
         let paths = ca_file.map(Path::to_owned).into_iter().collect();
         let connect = || client(url, ca_file);
         Ok(Self {
-            client: Watched::load("who vouches for a provider stays", paths, connect)?,
+            client: Watched::load(
+                "a provider's CA certificates could not be reloaded and stay",
+                paths,
+                connect,
+            )?,
             url: url.to_owned(),
             ca_file: ca_file.map(Path::to_owned),
         })
@@ -61,7 +65,7 @@ impl Fetcher {
         }
     }
 
-    /// The provider's own configuration document. It is valid only for its own issuer.
+    /// Fetches the provider's discovery document and checks that its issuer matches.
     pub async fn description(&self, issuer: &str) -> Result<Map<String, Value>, FetchError> {
         let said = body::parse(&self.get(&discovery(issuer)).await?);
         let said = said.map_err(|_| FetchError::Form)?;
@@ -71,7 +75,7 @@ impl Fetcher {
                 let other = other.chars().take(512).collect::<String>();
                 Err(FetchError::OtherIssuer(other.escape_debug().to_string()))
             }
-            None => Err(FetchError::Undiscovered("who it is from (`issuer`)")),
+            None => Err(FetchError::Undiscovered("the issuer (`issuer`)")),
         }
     }
 
@@ -81,7 +85,7 @@ impl Fetcher {
     }
 }
 
-/// Sends a request, and reads the answer up to the limit.
+/// Sends a request and reads the response, up to the size limit.
 pub async fn answer(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), FetchError> {
     let mut answer = request.send().await.map_err(FetchError::Http)?;
     let mut bytes = Vec::new();

@@ -1,63 +1,63 @@
-//! Reasons for the refusal of a token.
+//! Reasons for rejecting a token.
 
-/// The maximum size of a token, checked before anything is parsed. It is half of the limit for a request's
-/// head. Tokens that name the user's groups can have 12 KiB (Entra ID, with at most 200 groups).
+/// The maximum token size, checked before parsing. It is half the limit for a request head. Tokens that list the
+/// user's groups can reach 12 KiB (Entra ID, with up to 200 groups).
 pub const TOKEN_BYTES_MAX: usize = 32 * 1024;
 
-/// The reason why a token is invalid. The caller sees it, so it contains nothing of the token.
+/// Why a token is invalid. This is returned to the caller, so it contains no data from the token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Invalid {
-    #[error("the token is too long: it has at most {TOKEN_BYTES_MAX} bytes")]
+    #[error("the token exceeds the limit of {TOKEN_BYTES_MAX} bytes")]
     TooLong,
     #[error(
-        "the token is not three parts of base64url, two of them JSON objects: ask its issuer for an \
-         access token for this service, as a signed JWT"
+        "the token is not a well-formed JWT (three base64url parts, two of them JSON objects): request a \
+         signed JWT access token for this service from its issuer"
     )]
     Form,
     #[error("the token is signed with an algorithm that is not allowed")]
     Algorithm,
-    #[error("the token has a critical header that is not understood")]
+    #[error("the token has an unsupported critical header")]
     Critical,
-    #[error("the token is of another type (`typ`)")]
+    #[error("the token type (`typ`) is not allowed")]
     Type,
-    #[error("the issuer of the token is not known")]
+    #[error("the token issuer is unknown")]
     Issuer,
     /// The token itself may be valid.
-    #[error("the token cannot be verified: the keys of its issuer could not be had")]
+    #[error("cannot verify the token: the issuer's keys are unavailable")]
     NoKeys { again_seconds: u32 },
-    #[error("the token is signed with a key that is not known (`kid`)")]
+    #[error("the token is signed with an unknown key (`kid`)")]
     UnknownKey,
-    #[error("the token names a key that is not fit for its algorithm")]
+    #[error("the token's key cannot be used with its algorithm")]
     UnfitKey,
-    #[error("the signature of the token is wrong")]
+    #[error("the token signature is invalid")]
     Signature,
-    #[error("the token does not say until when it is good (`exp`)")]
+    #[error("the token has no expiration time (`exp`)")]
     NoEnd,
-    #[error("a time in the token is not a number of seconds")]
+    #[error("a time claim in the token is not a number of seconds")]
     Times,
-    #[error("the token has expired: ask for a new one")]
+    #[error("the token has expired: request a new one")]
     Expired,
-    #[error("the token is not good yet: compare the clocks")]
+    #[error("the token is not valid yet: check for clock skew")]
     NotYet,
-    #[error("the token is good for longer than the issuer may make them")]
+    #[error("the token lifetime exceeds the maximum allowed for its issuer")]
     LivesTooLong,
-    #[error("the token is meant for another audience")]
+    #[error("the token is intended for a different audience")]
     Audience,
-    #[error("the token belongs to another sign-in")]
+    #[error("the token belongs to a different sign-in attempt")]
     Nonce,
     #[error("the token was revoked")]
     Revoked,
-    #[error("the token names no principal")]
+    #[error("the token does not specify a principal")]
     NoPrincipal,
-    #[error("the token names a principal with too long a name")]
+    #[error("the principal name in the token is too long")]
     LongPrincipal,
-    #[error("the token names a principal who is known by other tokens")]
+    #[error("the token's principal is defined locally and must use a local token")]
     LocalPrincipal,
-    #[error("the token names no workspace")]
+    #[error("the token does not specify a workspace")]
     NoWorkspace,
-    #[error("the token names a workspace that the issuer has no say in")]
+    #[error("the token specifies a workspace that is not allowed for its issuer")]
     Workspace,
-    #[error("the token does not say whether its principal is a user, a service or an agent")]
+    #[error("the token does not specify whether its principal is a user, a service or an agent")]
     NoType,
     #[error(
         "the token omits the user's groups because there are too many (Entra ID group overage): map \

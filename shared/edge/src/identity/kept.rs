@@ -1,6 +1,6 @@
-//! The claims that a session keeps. The rules of the file look at a few claims only, and a session keeps no
-//! others, so a token of any length becomes a short cookie. The rules apply to them at each request, and so a
-//! change of the file counts for sessions too.
+//! The claims stored in a session. A session stores only the few claims that the provider's rules read, so a token
+//! of any length becomes a short cookie. The rules are applied on every request, so changes to the file also affect
+//! existing sessions.
 
 use contracts::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -16,13 +16,13 @@ use super::{
 };
 use crate::principals::Principal;
 
-/// The claims that tell the issuer and what may be revoked.
+/// The claims that are always stored, to identify the issuer and check for revocation.
 const ALWAYS: [&str; 3] = ["iss", "sub", "jti"];
 
-/// Somebody for whom a provider has vouched.
+/// The session of a user authenticated by a provider.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Session {
-    /// The first second in which the session is over.
+    /// When the session expires, as a Unix time in seconds.
     until: u64,
     claims: Value,
 }
@@ -51,7 +51,7 @@ impl Session {
     }
 }
 
-/// Keeps the names that the file gives a meaning.
+/// Stores the claim values that have a mapping in the file.
 fn keep_names<T>(kept: &mut Value, rule: Option<&Mapped<T>>, claims: &Value) {
     let Some(rule) = rule else {
         return;
@@ -66,7 +66,7 @@ fn keep_names<T>(kept: &mut Value, rule: Option<&Mapped<T>>, claims: &Value) {
     put(kept, rule.claim.names(), Value::Array(known));
 }
 
-/// Writes a value at the place that the names lead to.
+/// Writes a value at the path given by `names`.
 fn put(into: &mut Value, names: impl Iterator<Item = String>, value: Value) {
     let mut place = into;
     for name in names {
@@ -82,7 +82,7 @@ fn put(into: &mut Value, names: impl Iterator<Item = String>, value: Value) {
 }
 
 impl Providers {
-    /// Returns the session of a caller with this token, which ends with the token.
+    /// Creates a session from a token. The session expires with the token.
     pub async fn session(&self, text: &str, now: Timestamp) -> Result<Session, Invalid> {
         let token = Token::parse(text)?;
         let all = self.current();

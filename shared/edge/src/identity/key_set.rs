@@ -1,4 +1,4 @@
-//! The source of a provider's keys: a file, or a URL (see [`super::remote`]).
+//! The source of a provider's keys: a file or a URL (see [`super::remote`]).
 
 use std::{
     fs, io,
@@ -23,7 +23,7 @@ pub enum KeySetError {
         #[source]
         source: io::Error,
     },
-    #[error("`{path}` is no key set")]
+    #[error("`{path}` is not a valid key set")]
     Unreadable {
         path: String,
         #[source]
@@ -41,8 +41,8 @@ pub enum KeySet {
 }
 
 impl KeySet {
-    /// Opens the source of the keys. A file must exist already. A URL need not answer yet, because
-    /// the provider may start later.
+    /// Opens the key source. A file must already exist. A URL does not have to be reachable yet, because the
+    /// provider may start later.
     pub fn open(provider: &Provider) -> Result<Self, KeySetError> {
         let document::Keys { file, .. } = &provider.keys;
         let Some(path) = file.clone() else {
@@ -52,11 +52,15 @@ impl KeySet {
             return Ok(Self::Url(remote));
         };
         let paths = vec![path.clone()];
-        let keys = Watched::load("the keys of a provider stay", paths, || read(&path))?;
+        let keys = Watched::load(
+            "a provider's keys could not be reloaded and stay",
+            paths,
+            || read(&path),
+        )?;
         Ok(Self::File { path, keys })
     }
 
-    /// Succeeds if the token is signed with one of the provider's keys.
+    /// Verifies that the token is signed with one of the provider's keys.
     pub async fn verify(&self, token: &Token<'_>) -> Result<(), Invalid> {
         match self {
             Self::File { path, keys } => keys.current(|_| read(path)).verify(token),
@@ -81,7 +85,7 @@ fn read(path: &Path) -> Result<Keys, KeySetError> {
 
 pub(super) fn announce(keys: &Keys, from: &str) {
     for (kid, reason) in keys.faults() {
-        tracing::warn!(from, ?kid, "a key cannot be used: {reason}");
+        tracing::warn!(from, ?kid, "unusable provider key: {reason}");
     }
-    tracing::info!(from, keys = keys.count(), "keys of a provider loaded");
+    tracing::info!(from, keys = keys.count(), "provider keys loaded");
 }

@@ -1,4 +1,4 @@
-//! A provider's public keys (JWKS), and the verification of tokens with them.
+//! A provider's public keys (JWKS) and token verification.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use jsonwebtoken::{
@@ -15,24 +15,24 @@ use skills::key::public_key_from_text;
 use super::{invalid::Invalid, signature, token::Token};
 use crate::http::body;
 
-/// The maximum size of a key set. It has room for hundreds of keys, while providers have two or three.
+/// The maximum size of a key set. Enough for hundreds of keys, although providers publish two or three.
 pub const BYTES_MAX: usize = 256 * 1024;
 
 const KEYS_MAX: usize = 100;
 
-/// The minimum size of an RSA modulus. An attacker with a large budget could break a smaller one.
+/// The minimum size of an RSA modulus. A well-funded attacker could break a smaller one.
 const RSA_BITS_MIN: usize = 2048;
 
 /// The length of a 32-byte coordinate in base64url.
 const COORDINATE_CHARS: usize = 43;
 
-/// The keys that a provider publishes, except those for encryption.
+/// The keys that a provider publishes, excluding encryption keys.
 #[derive(Default)]
 pub struct Keys(Vec<Key>);
 
 struct Key {
     id: Option<String>,
-    /// The only algorithm that the key may be used for, if the provider names one.
+    /// The only algorithm that the key may be used with, if the provider specifies one.
     algorithm: Option<KeyAlgorithm>,
     /// The public key, or the reason why it cannot be used.
     public: Result<DecodingKey, &'static str>,
@@ -40,16 +40,16 @@ struct Key {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Unreadable {
-    #[error("it is not a JSON object with an array `keys`")]
+    #[error("expected a JSON object with a `keys` array")]
     Form,
-    #[error("it has more than {BYTES_MAX} bytes")]
+    #[error("the key set exceeds the limit of {BYTES_MAX} bytes")]
     TooLong,
-    #[error("it has more than {KEYS_MAX} keys")]
+    #[error("the key set exceeds the limit of {KEYS_MAX} keys")]
     TooMany,
 }
 
 impl Keys {
-    /// Parses a key set. Unusable keys are kept so that they can be reported. Keys for encryption are not.
+    /// Parses a key set. Unusable keys are kept so that they can be reported. Encryption keys are dropped.
     pub fn parse(bytes: &[u8]) -> Result<Self, Unreadable> {
         signature::install();
         if bytes.len() > BYTES_MAX {
@@ -69,7 +69,7 @@ impl Keys {
         self.0.iter().filter(|key| key.public.is_ok()).count()
     }
 
-    /// The unusable keys, each with the reason.
+    /// Returns the ID of each unusable key and the reason.
     pub fn faults(&self) -> impl Iterator<Item = (Option<&str>, &'static str)> {
         let faulty = |key: &'_ Key| key.public.as_ref().err().copied();
         self.0
@@ -81,8 +81,8 @@ impl Keys {
         id.is_none_or(|id| self.0.iter().any(|key| key.id.as_deref() == Some(id)))
     }
 
-    /// Succeeds if the token is signed with one of these keys. If the token names no key, it is
-    /// verified with the only key that fits its algorithm.
+    /// Verifies that the token is signed with one of these keys. If the token has no key ID, exactly one key must
+    /// match its algorithm.
     pub fn verify(&self, token: &Token<'_>) -> Result<(), Invalid> {
         let id = token.header.key.as_deref();
         let named = |key: &&Key| id.is_none() || key.id.as_deref() == id;
@@ -94,7 +94,7 @@ impl Keys {
         let fit: Vec<_> = candidates
             .filter_map(|key| key.fit_for(algorithm))
             .collect();
-        // `Ok(false)` means a wrong signature, and an error means a malformed one.
+        // `Ok(false)` means the signature does not match. An error means it is malformed.
         let is_signed = |key: &&DecodingKey| {
             matches!(
                 verify(token.signature, token.signed, key, algorithm),
@@ -118,12 +118,12 @@ impl Key {
             return Some(Self {
                 id: id.map(str::to_owned),
                 algorithm: None,
-                public: Err("it is not written as a key (JWK)"),
+                public: Err("not a valid JWK"),
             });
         };
         is_to_verify(&key.common).then(|| Self {
             public: if is_secret {
-                Err("it is a secret: publish the public half only")
+                Err("the key contains secret material: publish only the public key")
             } else {
                 public(&key)
             },
@@ -148,19 +148,20 @@ fn is_to_verify(key: &CommonParameters) -> bool {
         && operations.is_none_or(|operations| operations.contains(&KeyOperations::Verify))
 }
 
-/// Converts the key and checks that its signatures prove something. The library alone accepts any key.
+/// Converts the key and checks that it is strong enough to trust. The library itself accepts any key.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a key of another kind is of no use, whatever it is"
+    reason = "all other key types are unsupported"
 )]
 fn public(key: &Jwk) -> Result<DecodingKey, &'static str> {
-    const KIND: &str = "its kind is not one of RSA, P-256 and Ed25519";
-    let read = || DecodingKey::from_jwk(key).map_err(|_| "its numbers are not base64url");
+    const KIND: &str = "the key type must be RSA, P-256 or Ed25519";
+    let read =
+        || DecodingKey::from_jwk(key).map_err(|_| "the key parameters are not valid base64url");
     let is_coordinate = |text: &str| {
         if text.len() == COORDINATE_CHARS {
             Ok(())
         } else {
-            Err("a coordinate has 32 bytes")
+            Err("each coordinate must be 32 bytes")
         }
     };
     match &key.algorithm {
@@ -168,7 +169,7 @@ fn public(key: &Jwk) -> Result<DecodingKey, &'static str> {
             DecodingKeyKind::RsaModulusExponent { n, e } => {
                 let (n, e) = (without_zeros(n), without_zeros(e));
                 if bits(n) < RSA_BITS_MIN {
-                    return Err("an RSA key has at least 2048 bits");
+                    return Err("an RSA key must have at least 2048 bits");
                 }
                 Ok(DecodingKey::from_rsa_raw_components(n, e))
             }
@@ -183,8 +184,9 @@ fn public(key: &Jwk) -> Result<DecodingKey, &'static str> {
             is_coordinate(&point.x)?;
             let key = read()?;
             let point = key.try_get_as_bytes().map_err(|_| KIND)?;
-            public_key_from_text(&STANDARD.encode(point))
-                .map_err(|_| "it is no point, or one of small order, which proves nothing")?;
+            public_key_from_text(&STANDARD.encode(point)).map_err(
+                |_| "the key is not a valid curve point, or is an insecure small-order point",
+            )?;
             Ok(key)
         }
         _ => Err(KIND),

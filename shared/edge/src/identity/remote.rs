@@ -1,9 +1,9 @@
-//! A provider's keys at a URL. The URL comes from the file, or from the provider's own
-//! configuration document (`OpenID` Connect Discovery).
+//! A provider's keys, fetched from a URL. The URL is either configured or read from the provider's discovery
+//! document (`OpenID` Connect Discovery).
 //!
-//! An unknown key leads to a new fetch only once in a while, however many tokens name such keys or
-//! are signed with a key they do not name. If a fetch fails, the keys from before are kept. A token
-//! that cannot be verified in the meantime is not reported as invalid.
+//! Fetches triggered by unknown keys are rate-limited, no matter how many tokens specify an unknown key or are
+//! signed with one without specifying it. If a fetch fails, the cached keys are kept. A token that cannot be
+//! verified in the meantime is not reported as invalid.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -23,19 +23,19 @@ use super::{
     token::Token,
 };
 
-/// The factor by which old keys may exceed their maximum age while no newer ones can be fetched.
+/// The multiple of the maximum age for which stale keys are used while fetches fail.
 const KEPT_TIMES: u32 = 6;
 
 pub struct Remote {
     issuer: String,
-    /// The address of the keys, or of the document that names their address.
+    /// The URL of the key set, or of the discovery document.
     url: String,
     is_discovered: bool,
     fetcher: Fetcher,
     refetch_after: Duration,
     age_max: Duration,
     state: Mutex<State>,
-    /// The lock that the only running fetch holds.
+    /// A lock that allows only one fetch at a time.
     turn: Arc<Turn<()>>,
 }
 
@@ -44,7 +44,7 @@ struct State {
     keys: Option<Arc<Keys>>,
     fetched: Option<Instant>,
     tried: Option<Instant>,
-    /// True if the latest fetch failed.
+    /// Whether the most recent fetch failed.
     is_cut_off: bool,
 }
 
@@ -52,7 +52,7 @@ struct State {
 enum KeysError {
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    #[error("the answer is no key set")]
+    #[error("the response is not a valid key set")]
     Unreadable(#[from] Unreadable),
 }
 
@@ -81,7 +81,7 @@ impl Remote {
         if verdict.is_ok() || id.is_some() {
             return verdict;
         }
-        // The token names no key, so it may be signed with a new one.
+        // The token has no key ID, so it may be signed with a key that is not cached yet.
         match self.newer_than(&keys).await {
             Some(newer) => newer.verify(token),
             None if self.state().is_cut_off => Err(self.no_keys()),
@@ -89,11 +89,11 @@ impl Remote {
         }
     }
 
-    /// Returns the keys. They are fetched again if they are old or lack the key `id`, but not more
-    /// often than `refetch_after` allows.
+    /// Returns the keys, fetching them again if they are stale or do not include `id`, at most once per
+    /// `refetch_after`.
     ///
-    /// A withdrawn key is therefore refused once the keys are old. While the provider cannot be
-    /// reached, old keys remain in use, but not for ever: see [`KEPT_TIMES`].
+    /// A withdrawn key is therefore rejected once the cache expires. While the provider is unreachable, stale keys
+    /// stay in use for a limited time. See [`KEPT_TIMES`].
     async fn with(self: &Arc<Self>, id: Option<&str>) -> Result<Arc<Keys>, Invalid> {
         if let Some(keys) = self.younger_than(self.age_max).filter(|keys| keys.has(id)) {
             return Ok(keys);
@@ -106,19 +106,19 @@ impl Remote {
             .ok_or_else(|| self.no_keys())
     }
 
-    /// The error for a token that cannot be verified until the next fetch.
+    /// Returns the error for a token that cannot be verified until the next fetch.
     fn no_keys(&self) -> Invalid {
         let tried = self.state().tried.map(|at| at.elapsed());
         let left = self.refetch_after.saturating_sub(tried.unwrap_or_default());
         Invalid::NoKeys {
-            // Rounded up, because an earlier retry would not lead to a fetch.
+            // Round up, because an earlier retry would not trigger a fetch.
             again_seconds: u32::try_from(left.as_millis().div_ceil(1000))
                 .unwrap_or(u32::MAX)
                 .max(1),
         }
     }
 
-    /// The keys from a fetch after `keys`, if a new fetch is due and succeeds.
+    /// Returns a newer key set than `keys`, if a fetch is due and succeeds.
     async fn newer_than(self: &Arc<Self>, keys: &Arc<Keys>) -> Option<Arc<Keys>> {
         self.refresh().await;
         let newer = self.state().keys.clone();
@@ -131,8 +131,8 @@ impl Remote {
         state.keys.clone().filter(|_| is_young)
     }
 
-    /// Fetches the keys, or waits for a fetch that is already running. The fetch continues if its
-    /// caller goes away.
+    /// Fetches the keys, or waits for a fetch that is already running. The fetch continues if the caller is
+    /// canceled.
     pub async fn refresh(self: &Arc<Self>) {
         let Ok(turn) = Arc::clone(&self.turn).try_lock_owned() else {
             drop(self.turn.lock().await);
@@ -172,7 +172,7 @@ impl Remote {
             }
             Err(error) => tracing::error!(
                 from = self.url,
-                "the keys of a provider stay as before: {}",
+                "cannot fetch a provider's keys; keeping any cached keys: {}",
                 chain(&error)
             ),
         }
@@ -188,18 +188,18 @@ impl Remote {
         Ok(Keys::parse(&self.fetcher.get(url).await?)?)
     }
 
-    /// The address of the keys from the provider's configuration document.
+    /// Reads the key set URL from the provider's discovery document.
     async fn discover(&self) -> Result<String, FetchError> {
         let said = self.fetcher.description(&self.issuer).await?;
         let keys = said.get("jwks_uri").and_then(Value::as_str);
         let keys = keys.filter(|url| is_fetchable(url)).map(str::to_owned);
         keys.ok_or(FetchError::Undiscovered(
-            "where the keys are (`jwks_uri`): set `keys.url`",
+            "a usable key set URL (`jwks_uri`): set `keys.url`",
         ))
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // A panic cannot leave this state half-changed, so a poisoned lock is safe to use.
+        // A panic cannot leave this state partially updated, so a poisoned lock is safe to use.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

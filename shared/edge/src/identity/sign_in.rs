@@ -1,8 +1,8 @@
-//! Sign-ins of people at an identity provider: `OpenID` Connect by the authorization code flow, with PKCE.
+//! User sign-in through an identity provider, using the `OpenID` Connect authorization code flow with PKCE.
 //!
-//! The question goes through the person's browser, and so does the code that answers it. This process then
-//! exchanges the code for tokens, directly with the provider. `nonce` ties the ID token to the question, and
-//! the code is worth nothing without the `verifier`, which never leaves the sealed cookie of the browser.
+//! The authorization request and the resulting code pass through the user's browser. This process then exchanges
+//! the code for tokens directly with the provider. `nonce` binds the ID token to the request. The code is useless
+//! without the `verifier`, which the browser holds only in an encrypted cookie.
 
 use std::{fs, io, sync::Arc, time::Duration};
 
@@ -33,18 +33,18 @@ use super::{
 };
 use crate::http::body;
 
-/// The time for which the provider's addresses are used before they are asked for again, and the time in which
-/// nobody asks again after a failure.
+/// How long the provider's endpoints are cached, and how long a failed discovery is cached.
 const KNOWN_FOR: Duration = Duration::from_mins(10);
 const FAILED_FOR: Duration = Duration::from_secs(5);
 
-/// The length of a provider's error message. Those of Entra ID have about 500 characters.
+/// The maximum length of a provider's error message. Entra ID messages have about 500 characters.
 const PROVIDER_ERROR_CHARS_MAX: usize = 800;
 
-/// Codes that are exchanged at once. Others wait, so that nobody can make this process flood a provider.
+/// The maximum number of concurrent code exchanges. Further exchanges wait, so that this process cannot be used to
+/// flood a provider.
 const EXCHANGES_MAX: usize = 16;
 
-/// A sign-in between its two halves. Only the browser that began it has this.
+/// The state of a sign-in in progress. Stored only in the browser that started it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Begun {
     /// The provider's name in the file.
@@ -52,27 +52,27 @@ pub struct Begun {
     pub state: String,
     pub nonce: String,
     pub verifier: String,
-    /// The address at which the browser comes back.
+    /// The URL that the provider redirects the browser to.
     pub redirect_uri: String,
-    /// The page that the person wanted.
+    /// The page to open after sign-in.
     pub next: String,
-    /// The second from which the answer comes too late.
+    /// When the sign-in attempt expires, as a Unix time in seconds.
     pub until: u64,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum SignInError {
-    #[error("nobody signs in at a provider of this name")]
+    #[error("no provider with this name is configured for sign-in")]
     UnknownProvider,
-    #[error("the provider cannot be asked")]
+    #[error("the request to the provider failed")]
     Unreachable(#[from] FetchError),
-    #[error("the provider refuses the code ({status}): {reason}")]
+    #[error("the provider rejected the authorization code ({status}): {reason}")]
     Refused { status: StatusCode, reason: String },
-    #[error("the provider's answer has no `{0}`")]
+    #[error("the provider's response is missing `{0}`")]
     NoToken(&'static str),
-    #[error("the secret cannot be read: see `signIn.clientSecretFile`")]
+    #[error("cannot read the client secret: check `signIn.clientSecretFile`")]
     Secret(#[source] io::Error),
-    #[error("the provider's {what} does not count")]
+    #[error("the {what} from the provider was rejected")]
     Invalid {
         what: &'static str,
         #[source]
@@ -80,7 +80,7 @@ pub enum SignInError {
     },
 }
 
-/// The console as a client of one provider.
+/// The console's OIDC client for one provider.
 pub struct Client {
     issuer: String,
     fetcher: Fetcher,
@@ -90,15 +90,15 @@ pub struct Client {
 
 struct Known {
     at: Instant,
-    /// `None` if the provider could not be asked.
+    /// The discovered endpoints, or `None` if discovery failed.
     addresses: Option<Arc<Addresses>>,
 }
 
-/// The provider's own addresses.
+/// The provider's endpoints.
 struct Addresses {
     authorization: Url,
     token: Url,
-    /// True if the secret goes into the header, and not into the form.
+    /// Whether the client secret is sent with HTTP Basic authentication instead of in the form body.
     is_basic: bool,
 }
 
@@ -113,7 +113,7 @@ impl Client {
         })
     }
 
-    /// Anybody can begin a sign-in, so the provider is not asked for its addresses each time.
+    /// Returns the provider's endpoints. They are cached because anyone can start a sign-in.
     async fn addresses(&self) -> Result<Arc<Addresses>, FetchError> {
         let mut known = self.known.lock().await;
         match known.as_ref() {
@@ -125,7 +125,9 @@ impl Client {
                 at,
                 addresses: None,
             }) if at.elapsed() < FAILED_FOR => {
-                return Err(FetchError::Undiscovered("where people sign in, so far"));
+                return Err(FetchError::Undiscovered(
+                    "the sign-in endpoints on the last attempt",
+                ));
             }
             Some(_) | None => {}
         }
@@ -148,17 +150,17 @@ impl Client {
         let methods = methods.and_then(Value::as_array);
         Ok(Addresses {
             authorization: url("authorization_endpoint").ok_or(FetchError::Undiscovered(
-                "where people sign in (`authorization_endpoint`)",
+                "a usable sign-in URL (`authorization_endpoint`)",
             ))?,
             token: url("token_endpoint").ok_or(FetchError::Undiscovered(
-                "where codes are exchanged (`token_endpoint`)",
+                "a usable token URL (`token_endpoint`)",
             ))?,
             is_basic: methods
                 .is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic")),
         })
     }
 
-    /// Exchanges the code for the provider's tokens.
+    /// Exchanges the authorization code for tokens.
     async fn exchange(
         &self,
         sign_in: &SignIn,
@@ -203,7 +205,7 @@ impl Client {
             .append_pair("code_verifier", &begun.verifier);
         let mut request = self.fetcher.client().post(addresses.token.clone());
         match secret {
-            // Both are written as in a form before they are joined (RFC 6749, section 2.3.1).
+            // The client ID and secret are form-encoded before they are joined (RFC 6749, section 2.3.1).
             Some(secret) if addresses.is_basic => {
                 request = request.basic_auth(encoded(&sign_in.client_id), Some(encoded(secret)));
             }
@@ -241,14 +243,14 @@ fn encoded(text: &str) -> String {
 }
 
 impl Providers {
-    /// The names of the providers at which people can sign in.
+    /// Returns the names of the providers that support sign-in.
     pub fn sign_ins(&self) -> Vec<String> {
         let all = self.current();
         let open = all.iter().filter(|trusted| trusted.client.is_some());
         open.map(|trusted| trusted.provider.name.clone()).collect()
     }
 
-    /// Returns the address at which the provider asks the person who they are.
+    /// Returns the authorization URL to redirect the user to.
     pub async fn question(&self, begun: &Begun) -> Result<Url, SignInError> {
         let all = self.current();
         let (_, sign_in, client) = client(&all, &begun.provider)?;
@@ -267,7 +269,7 @@ impl Providers {
         Ok(url)
     }
 
-    /// Returns the session of the person whom the provider has sent back with `code`.
+    /// Completes a sign-in with the authorization `code` and returns the user's session.
     pub async fn answered(
         &self,
         begun: &Begun,
@@ -293,7 +295,7 @@ impl Providers {
         };
         let provider = &trusted.provider;
         claims::vouched(provider, &claims)
-            .map_err(|reason| self.refused("account of this person", reason, None))?;
+            .map_err(|reason| self.refused("user account", reason, None))?;
         if claims::has_group_overage(provider, &claims) {
             let reason = Invalid::GroupOverage;
             tracing::warn!(
@@ -326,7 +328,7 @@ fn client<'a>(
     found.ok_or(SignInError::UnknownProvider)
 }
 
-/// Checks the ID token (`OpenID` Connect Core, section 3.1.3.7), and returns its claims.
+/// Validates the ID token (`OpenID` Connect Core, section 3.1.3.7) and returns its claims.
 async fn check_id(
     trusted: &Trusted,
     sign_in: &SignIn,
@@ -353,7 +355,7 @@ async fn check_id(
     Ok(token.claims)
 }
 
-/// Checks the access token as if a caller had sent it, and returns its claims.
+/// Validates the access token as if a caller had sent it, and returns its claims.
 async fn check_access(trusted: &Trusted, text: &str, now: Timestamp) -> Result<Value, Invalid> {
     let token = Token::parse(text)?;
     genuine(std::slice::from_ref(trusted), &token).await?;

@@ -1,5 +1,5 @@
-//! Verification of signatures for the crate `jsonwebtoken`. It uses ring, like all other code here.
-//! Nothing is signed.
+//! A signature verification backend for the `jsonwebtoken` crate. It uses ring, like the rest of the project.
+//! Signing is not supported.
 
 use jsonwebtoken::{
     Algorithm, DecodingKey, DecodingKeyKind,
@@ -27,9 +27,9 @@ static RING: CryptoProvider = CryptoProvider {
     key_utils: KeyUtils::new_unimplemented(),
 };
 
-/// Installs the verification. It must be called before the first token is verified, and may be called again.
+/// Installs the backend. Must be called before the first token is verified. Idempotent.
 pub fn install() {
-    // An error means that it is already installed.
+    // An error means that the backend is already installed.
     let _ = RING.install_default();
 }
 
@@ -61,7 +61,7 @@ impl Verifier<Vec<u8>> for Signed {
             (Algorithm::EdDSA, DecodingKeyKind::SecretOrDer(point)) => {
                 UnparsedPublicKey::new(&ED25519, point).verify(signed, signature)
             }
-            // All other algorithms, including those with shared secrets.
+            // Reject all other algorithms, including shared-secret ones.
             (_, _) => Err(Unspecified),
         };
         verified.map_err(|_| signature::Error::new())

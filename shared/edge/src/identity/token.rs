@@ -1,4 +1,4 @@
-//! Parsing of tokens. Nothing in a parsed token is trusted yet.
+//! Token parsing. The content of a parsed token is not yet trusted.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use serde_json::{Map, Value};
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::http::body;
 
-/// The maximum length of a key id. Real ones are thumbprints or a few words.
+/// The maximum length of a key ID. Real IDs are thumbprints or a few words.
 const KID_CHARS_MAX: usize = 256;
 
 /// A JWS in compact form: `<header>.<claims>.<signature>`.
@@ -28,14 +28,14 @@ pub struct Header {
     pub kind: Option<String>,
 }
 
-/// Returns `true` if the text looks like a signed token, valid or not.
+/// Returns `true` if the string looks like a signed token, whether or not it is valid.
 pub fn is_alike(text: &str) -> bool {
     text.contains('.')
 }
 
 impl<'a> Token<'a> {
-    /// Parses a token. Members that occur twice and alternative encodings are refused, so that no
-    /// token can be read in two ways.
+    /// Parses a token. Duplicate fields and non-canonical encodings are rejected, so that a token has only one
+    /// interpretation.
     pub fn parse(text: &'a str) -> Result<Self, Invalid> {
         if text.len() > TOKEN_BYTES_MAX {
             return Err(Invalid::TooLong);
@@ -54,7 +54,7 @@ impl<'a> Token<'a> {
 }
 
 impl Header {
-    /// Reads the header. Other members are ignored, such as a key or the address of one.
+    /// Reads the header. Other fields, such as an embedded key or a key URL, are ignored.
     fn read(members: &Map<String, Value>) -> Result<Self, Invalid> {
         let text = |name: &str| match members.get(name) {
             None => Ok(None),
