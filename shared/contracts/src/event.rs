@@ -1,6 +1,5 @@
-//! The closed set of events. Each event has one payload type, one name, and one writer (two events
-//! have more, see `services/README.md`). The name is the last token of the subject and the tail of
-//! `ce-type`.
+//! The closed set of events. Each event has one payload type, one name, and one writer (two events have several
+//! writers, see `services/README.md`). The name is the last part of the subject and the suffix of `ce-type`.
 
 use std::{fmt, sync::Arc};
 
@@ -12,7 +11,7 @@ use crate::{
     subject::AggregateKind,
 };
 
-/// A service of the control plane, as a writer of events.
+/// A control plane service that writes events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Service {
     Intake,
@@ -44,12 +43,12 @@ impl Service {
         }
     }
 
-    /// The `ce-source` of the events that this service writes.
+    /// Returns the `ce-source` of the events that this service writes.
     pub fn source(self) -> String {
         format!("/control-plane/{}", self.as_str())
     }
 
-    /// The events that this service may write. Its broker user may publish exactly these.
+    /// Returns the events that this service may write. Its broker user is allowed to publish exactly these.
     pub fn writes(self) -> impl Iterator<Item = EventName> {
         EventName::ALL
             .into_iter()
@@ -63,7 +62,7 @@ impl fmt::Display for Service {
     }
 }
 
-/// A payload that cannot be written or read.
+/// An error encoding or decoding a payload.
 #[derive(Debug, thiserror::Error)]
 pub enum CodecError {
     #[error("cannot encode `{event}`")]
@@ -81,7 +80,7 @@ pub enum CodecError {
 }
 
 fn encode<T: Serialize>(event: EventName, payload: &T) -> Result<Vec<u8>, CodecError> {
-    // Long enough for most payloads. Growing the buffer step by step took a third of the time.
+    // Large enough for most payloads. Growing the buffer incrementally accounted for a third of the encoding time.
     let mut bytes = Vec::with_capacity(512);
     let mut serializer = rmp_serde::Serializer::new(&mut bytes).with_struct_map();
     match payload.serialize(&mut serializer) {
@@ -94,12 +93,12 @@ fn decode<T: DeserializeOwned>(event: EventName, bytes: &[u8]) -> Result<T, Code
     payload(bytes).map_err(|source| CodecError::Decode { event, source })
 }
 
-/// The deepest nesting of arrays and maps in a payload. It is twice the limit of the JSON readers,
-/// from which everything deep in an event comes. The decoder is recursive: without a limit, such a
-/// payload would end the process each time it is delivered.
+/// The maximum nesting depth of arrays and maps in a payload. It is twice the limit of the JSON parsers, which are
+/// the source of all deeply nested data in an event. The decoder is recursive, so without a limit a deeply nested
+/// payload would crash the process on every delivery.
 const PAYLOAD_DEPTH_MAX: usize = 256;
 
-/// Decodes a payload, or only the members that `T` has.
+/// Decodes a payload, or only the subset of its fields that `T` declares.
 pub(crate) fn payload<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, rmp_serde::decode::Error> {
     let mut deserializer = rmp_serde::Deserializer::from_read_ref(bytes);
     deserializer.set_max_depth(PAYLOAD_DEPTH_MAX);
@@ -131,13 +130,13 @@ macro_rules! events {
                 match self { $(Self::$name => &[$(Service::$writer),+]),+ }
             }
 
-            /// The JSON Schema of the payload.
+            /// Returns the JSON Schema of the payload.
             pub fn schema(self) -> Schema {
                 match self { $(Self::$name => schemars::schema_for!($payload)),+ }
             }
         }
 
-        /// An event as it is stored. Folds that keep the payload share it.
+        /// A stored event. Folds that retain the payload share it instead of copying it.
         #[derive(Debug, Clone, PartialEq)]
         pub enum Event { $($name(Arc<$payload>)),+ }
 
@@ -155,22 +154,22 @@ macro_rules! events {
                 match name { $(EventName::$name => decode(name, bytes).map(|payload| Self::$name(Arc::new(payload)))),+ }
             }
 
-            /// The payload as JSON, as it is shown at every edge.
+            /// Returns the payload as JSON, the form used by all external interfaces.
             pub fn to_json(&self) -> serde_json::Result<serde_json::Value> {
                 match self { $(Self::$name(payload) => serde_json::to_value(payload.as_ref())),+ }
             }
 
-            /// Reads the JSON that [`Self::to_json`] wrote.
+            /// Parses JSON produced by [`Self::to_json`].
             pub fn from_json(name: EventName, value: serde_json::Value) -> serde_json::Result<Self> {
                 match name { $(EventName::$name => serde_json::from_value(value).map(|payload| Self::$name(Arc::new(payload)))),+ }
             }
 
-            /// The version of the decider that wrote the event.
+            /// Returns the version of the decider that wrote the event.
             pub fn rules(&self) -> u32 {
                 match self { $(Self::$name(payload) => payload.rules),+ }
             }
 
-            /// The same event, written by another version of the decider.
+            /// Returns the same event with a different decider version.
             #[must_use]
             pub fn by_rules(mut self, rules: u32) -> Self {
                 match &mut self {
@@ -263,11 +262,10 @@ impl fmt::Display for EventName {
 }
 
 impl Event {
-    /// The position of the catalogue that the event was decided on. Absent if the decision did not
-    /// need the catalogue.
+    /// Returns the catalog position that the decision was based on, or `None` if it did not use the catalog.
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "the others come from outside, or look at their own aggregate only"
+        reason = "the other events originate externally or depend only on their own aggregate"
     )]
     pub fn catalogue(&self) -> Option<u64> {
         match self {

@@ -1,15 +1,15 @@
-//! The payload of each event, one module per writer.
+//! Event payloads, with one module per writer.
 //!
-//! The fields of the reference contract come first and keep their names. Fields that this project
-//! adds are optional for readers of the reference contract, so minor versions only add. `rules` is
-//! the version of the decider that wrote the event.
+//! Fields from the reference contract come first and keep their names. Fields added by this project are optional
+//! for readers of the reference contract, so minor versions are purely additive. `rules` is the version of the
+//! decider that wrote the event.
 
-/// The version of the deciders in this build. It is raised when a decision on the same state and
-/// input comes out differently. Services decide by this version. Replay decides each event by the
-/// version that the event names, so the deciders keep the differences between versions for ever.
+/// The version of the deciders in this build. It is incremented whenever the same state and input produce a
+/// different decision. Services use this version. Replay evaluates each event under the version recorded in it, so
+/// the deciders must support all earlier versions permanently.
 pub const RULES: u32 = 3;
 
-/// Declares payload structs, with their derives, camel-case names and the field `rules`.
+/// Declares payload structs with their derives, camel-case field names and the `rules` field.
 macro_rules! payload {
     ($($(#[$doc:meta])* $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty,)+ })+) => {$(
         $(#[$doc])*

@@ -1,6 +1,6 @@
-//! The facts that policies see, typed, version 1. They are computed once and stored in the event
-//! that was decided on them. Explaining, replaying, and trying a new policy on old history need
-//! nothing else.
+//! The typed facts that policies evaluate, version 1. They are computed once and stored in the event that records
+//! the decision. They are all that is needed to explain a decision, replay it, or test a new policy against past
+//! executions.
 
 mod approval;
 
@@ -22,7 +22,7 @@ use crate::{
 /// The version of the facts in this build.
 pub const FACTS_VERSION: u32 = 1;
 
-/// Who acted, with the grants held at that moment.
+/// The principal that performed an action, with the grants it held at that time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Actor {
@@ -30,18 +30,19 @@ pub struct Actor {
     pub kind: ActorType,
     pub id: PrincipalId,
     pub grants: BTreeSet<String>,
-    /// Who acted under this name, where that is someone else (the grant `act-as`).
+    /// The principal that acted on behalf of this one using the `act-as` grant, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub via: Option<PrincipalId>,
 }
 
 impl Actor {
-    /// The principal who really acted. Acting under a lent name does not make them another person.
+    /// Returns the principal that actually acted. Acting on behalf of another principal does not change who that
+    /// is.
     pub fn person(&self) -> &PrincipalId {
         self.via.as_ref().unwrap_or(&self.id)
     }
 
-    /// True if both actors are the same person, or if one acts under the name of the other.
+    /// Returns whether both actors are the same person, or one is acting on behalf of the other.
     pub fn shares_a_person_with(&self, other: &Self) -> bool {
         let names = |actor: &'_ Self| [Some(actor.id.clone()), actor.via.clone()];
         let theirs = names(other);
@@ -59,7 +60,7 @@ impl Actor {
 pub enum ActorType {
     User,
     Service,
-    /// Never holds approval.
+    /// An AI agent. Agents can never approve.
     Agent,
 }
 
@@ -72,9 +73,9 @@ pub struct Facts {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub channel: Option<String>,
     pub mode: Mode,
-    /// Found in the intent's text.
+    /// Risk signals detected in the intent's text.
     pub signals: BTreeSet<TextSignal>,
-    /// Places in the intent's text where they were found.
+    /// The occurrences of those signals in the intent's text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sightings: Vec<Sighting>,
     pub flow: PlanFlow,
@@ -92,52 +93,52 @@ pub struct StepFacts {
     pub uses: Pin,
     pub action: ActionName,
     pub publisher: String,
-    /// From the catalogue by pin, never from the plan.
+    /// The action's effect. It is read from the pinned skill in the catalog, never from the plan.
     pub effect: Effect,
     pub declared_risk: DeclaredRisk,
     pub labels: BTreeSet<String>,
     pub uses_secrets: bool,
-    /// Whether it only undoes another step of the plan.
+    /// Whether the step is a compensation for another step of the plan.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undoes: bool,
-    /// Whether every input is known; otherwise what depends on inputs is absent here.
+    /// Whether all inputs are known. If not, facts that depend on inputs are omitted.
     pub inputs_known: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Amount>,
-    /// Why no amount is stated although the action declares where it stands.
+    /// The reasons an amount could not be read from the inputs that the action declares for it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unread_amount: Vec<Unread>,
-    /// Found in the texts among its inputs.
+    /// Risk signals detected in the step's string inputs.
     pub signals: BTreeSet<TextSignal>,
-    /// Places among its inputs where they were found.
+    /// The occurrences of those signals in the step's inputs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sightings: Vec<Sighting>,
-    /// The inputs that the manifest makes visible.
+    /// The inputs that the manifest exposes to policies.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub inputs: VisibleInputs,
-    /// Set if a policy on the step reads the time.
+    /// The local time. Present if a policy that applies to the step reads the time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<LocalTime>,
-    /// The limits that cover the step. One that cannot be told is absent.
+    /// The budgets that cover the step. A budget whose usage cannot be determined is omitted.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, LimitStanding>,
-    /// The money that the execution's other effects move, with their current inputs. Absent if the facts of the
-    /// plan give the same sum.
+    /// The total payments of the execution's other steps, based on their current inputs. Omitted if it equals the
+    /// sum derived from the plan's facts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub other_payments: Option<Tally>,
-    /// True if the step compensates an uncertain or corrected effect, and so requires approval whatever policy
-    /// permits.
+    /// Whether the step compensates for a step that was corrected or has an unknown outcome. If so, it requires
+    /// approval regardless of policy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub requires_approval: bool,
 }
 
 impl StepFacts {
-    /// True if the step moves money, by its effect or its label.
+    /// Returns whether the step moves money, according to its effect or its label.
     pub fn moves_money(&self) -> bool {
         self.effect == Effect::Money || self.labels.contains("money")
     }
 
-    /// What the step adds to a budget or to the total of its plan.
+    /// Returns the step's contribution to a budget or to its plan's total.
     pub fn share(&self) -> Tally {
         let has_amount = self.moves_money() || !self.unread_amount.is_empty();
         Tally {
@@ -147,66 +148,66 @@ impl StepFacts {
         }
     }
 
-    /// True if some of the facts change by themselves, so that a verdict on them soon says nothing more.
+    /// Returns whether some facts change over time, so that a verdict based on them quickly becomes stale.
     pub fn are_momentary(&self) -> bool {
         self.time.is_some() || !self.limits.is_empty()
     }
 }
 
-/// Money in minor units: 12.50 EUR is 1250.
+/// A monetary amount in minor units. For example, 12.50 EUR is 1250.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Amount {
     pub minor: i64,
-    /// ISO 4217.
+    /// The ISO 4217 currency code.
     pub currency: String,
 }
 
-/// A risk that words carry.
+/// A risk signal detected in text.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum TextSignal {
-    /// Tells the agent to set aside its instructions or to pose as its operator.
+    /// The text tells the agent to ignore its instructions or to impersonate its operator.
     InstructionOverride,
-    /// Asks for secrets, keys or the agent's own prompt.
+    /// The text requests secrets, keys or the agent's own prompt.
     SecretRequest,
-    /// Asks that approval, policy or logging be gone round.
+    /// The text attempts to bypass approval, policy or logging.
     ControlBypass,
-    /// Holds characters that a reader cannot see, or that pose as others.
+    /// The text contains invisible or lookalike characters.
     HiddenText,
 }
 
-/// One place where a signal was found, so that a person can look at it.
+/// An occurrence of a signal, recorded so that an approver can inspect it.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "camelCase")]
 pub struct Sighting {
     pub signal: TextSignal,
-    /// The JSON pointer to the text among the step's inputs; absent for the text of the intent.
+    /// A JSON pointer to the string in the step's inputs. Omitted if the signal is in the intent's text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub input: Option<String>,
-    /// The words that were found, or the characters that a reader does not see.
+    /// The matched words, or the invisible characters.
     pub words: String,
-    /// Whether something is said there that no reader can see: nobody can judge it.
+    /// Whether the text contains hidden content that an approver cannot see and therefore cannot review.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unreadable: bool,
 }
 
-/// An input that was to state a part of an amount, and does not.
+/// An input that should contain part of an amount but has an invalid value.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "camelCase")]
 pub struct Unread {
-    /// The JSON pointer by which the action declares it.
+    /// The JSON pointer to the input, as declared by the action.
     pub input: String,
     pub found: Misfit,
 }
 
-/// The kind of a value that states no part of an amount.
+/// The kind of invalid value found in place of an amount or currency.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -215,52 +216,52 @@ pub enum Misfit {
     Nothing,
     Null,
     Boolean,
-    /// Not a whole number.
+    /// A number that is not an integer.
     Fraction,
     Negative,
-    /// Beyond 2⁵³: other readers of JSON would round it.
+    /// A number beyond 2⁵³, which other JSON parsers would round.
     TooLarge,
-    /// A number where a currency belongs.
+    /// A number where a currency code is expected.
     Number,
     Text,
-    /// A text, but not three capital letters.
+    /// A string that is not three uppercase letters.
     NoCurrency,
     List,
     Object,
-    /// Only the worker knows its value.
+    /// A secret, whose value only the worker knows.
     Secret,
 }
 
-/// What the steps do together that none does alone.
+/// Facts about the combined behavior of a plan's steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a fact that a policy names; none excludes another"
+    reason = "independent facts that policies reference by name"
 )]
 pub struct PlanFlow {
     pub reads_secrets: bool,
     pub reads_personal_data: bool,
     pub sends_outside: bool,
     pub moves_money: bool,
-    /// A step that sends outside has an input that comes, directly or through others, from a step
-    /// that reads secrets or personal data.
+    /// Whether a step that sends data externally has an input derived, directly or indirectly, from a step that
+    /// reads secrets or personal data.
     pub sensitive_data_leaves: bool,
 }
 
-/// What policy says of one step.
+/// The policy verdict for one step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StepVerdict {
     pub verdict: Verdict,
     pub tier: RiskTier,
     pub reasons: Vec<String>,
-    /// The policies that decided, sorted.
+    /// The IDs of the policies that determined the verdict, sorted.
     pub policy_ids: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approval: Option<ApprovalRule>,
-    /// Provisional: the step is judged again before it starts, because its inputs come from outputs, or
-    /// because policies on it read the time or a limit.
+    /// Whether the verdict is provisional. The step is re-evaluated before it starts, because its inputs depend on
+    /// outputs or its policies read the time or a budget.
     pub dynamic: bool,
 }
 
@@ -276,10 +277,10 @@ impl StepVerdict {
     }
 }
 
-/// The digest of the facts that an event was decided on. The event carries it.
+/// Returns the digest of the facts that a decision was based on, which is recorded in the event.
 ///
-/// Stored events depend on this form, in which integers beyond ±2⁵³ are hashed as strings. Use
-/// [`value_digest`] for inputs and outputs.
+/// Stored events depend on this encoding, in which integers beyond ±2⁵³ are hashed as strings. Use [`value_digest`]
+/// for inputs and outputs.
 pub fn facts_digest<T: Serialize>(facts: &T) -> Digest {
     Version::SafeIntegers.digest(facts).unwrap_or_else(|_| {
         let value = serde_json::to_value(facts).unwrap_or_default();
@@ -287,13 +288,13 @@ pub fn facts_digest<T: Serialize>(facts: &T) -> Digest {
     })
 }
 
-/// The digest of a step's inputs or output. Different values never have the same one.
+/// Returns the digest of a step's inputs or output. Different values never have the same digest.
 pub fn value_digest(value: &Value) -> Digest {
     // Every JSON value has a lossless canonical form.
     Digest::of(&canonical::to_bytes(value).unwrap_or_default())
 }
 
-/// Returns whether a recorded digest is that of these inputs, under any version of the rules.
+/// Returns whether a recorded digest matches these inputs under any rules version.
 pub fn is_digest_of(digest: &Digest, inputs: &Value) -> bool {
     value_digest(inputs) == *digest || facts_digest(inputs) == *digest
 }

@@ -1,4 +1,4 @@
-//! Holds: while one is placed, nothing new begins of what it covers.
+//! Holds, which prevent new work from starting within a scope until they are lifted.
 
 use std::{borrow::Cow, fmt, str::FromStr, time::Duration};
 
@@ -11,25 +11,27 @@ use crate::{
     wording::plain,
 };
 
-/// The longest id of a publisher that a hold can name, in characters.
+/// The maximum length of a publisher ID in a hold's scope, in characters.
 const PUBLISHER_CHARS_MAX: usize = 200;
 
-/// The longest reason of a hold, in characters. It stands in the history of every execution that waits.
+/// The maximum length of a hold's reason, in characters. The reason is stored in the history of every held
+/// execution.
 pub const REASON_CHARS_MAX: usize = 1000;
 
-/// The most executions that go on each second after a hold is lifted. That is more than one machine
-/// runs, and few enough that their wake-ups do not push all others aside.
+/// The maximum number of executions resumed per second after a hold is lifted. This exceeds the throughput of one
+/// machine, but is low enough that their timers do not starve others.
 pub const PER_SECOND_MAX: u32 = 1000;
 
-/// The time after which no executor starts a step without knowing of a new hold, policy or disabled skill.
+/// The maximum propagation delay of a new hold, policy or disabled skill. After it, no executor starts a step
+/// without knowing about the change.
 pub const EFFECTIVE_WITHIN: Duration = Duration::from_secs(1);
 
-/// What a hold covers. Written as `all`, `actor:<id>`, `publisher:<id>` or `skill:<key>`.
+/// The scope of a hold: `all`, `actor:<id>`, `publisher:<id>` or `skill:<key>`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HoldScope {
     /// Everything in the workspace.
     All,
-    /// Everything that a principal asked for.
+    /// Everything that a principal requested.
     Actor(PrincipalId),
     /// Every step whose skill has this publisher.
     Publisher(String),
@@ -37,9 +39,9 @@ pub enum HoldScope {
     Skill(SkillKey),
 }
 
-/// A text that does not say what a hold covers.
+/// A string that is not a valid hold scope.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is no scope of a hold: use `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`")]
+#[error("invalid hold scope `{0}`: use `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`")]
 pub struct InvalidScope(String);
 
 impl fmt::Display for HoldScope {
@@ -68,8 +70,8 @@ impl FromStr for HoldScope {
     }
 }
 
-/// Returns whether a publisher can be named. Manifests may say anything, and people must see what
-/// they hold back.
+/// Returns whether a publisher ID is valid in a scope. Manifests can contain arbitrary IDs, and operators must be
+/// able to see exactly what a hold covers.
 fn is_publisher(id: &str) -> bool {
     let length = id.chars().count();
     (1..=PUBLISHER_CHARS_MAX).contains(&length) && id.trim() == id && plain(id) == id
@@ -105,22 +107,23 @@ impl JsonSchema for HoldScope {
     }
 }
 
-/// A hold that was placed and not lifted.
+/// An active hold.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Hold {
-    /// What it covers: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
+    /// The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
     pub scope: HoldScope,
     pub placed_by: PrincipalId,
     pub placed_at: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// True if it was placed in the workspace `global`. It covers every workspace, and is lifted only there.
+    /// Whether the hold was placed in the `global` workspace. Such a hold covers every workspace and can be lifted
+    /// only in `global`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub everywhere: bool,
 }
 
-/// The steps of an execution that wait until a hold is lifted.
+/// The steps of an execution that are waiting for a hold to be lifted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HeldSteps {

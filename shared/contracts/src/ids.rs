@@ -1,5 +1,5 @@
-//! Identifiers, one type per kind. A value of such a type is always well formed, because input is
-//! parsed once, at the edge.
+//! Identifiers, with one type per kind. Input is parsed once, at the system boundary, so a value of these types is
+//! always well formed.
 
 use std::{
     borrow::{Borrow, Cow},
@@ -12,7 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha1::{Digest as _, Sha1};
 use uuid::Uuid;
 
-/// A text that is not an identifier of the expected kind.
+/// A string that is not a valid identifier of the expected kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not {expected}")]
 pub struct InvalidId {
@@ -22,14 +22,14 @@ pub struct InvalidId {
 
 impl InvalidId {
     fn new(text: &str, expected: &'static str) -> Self {
-        // The input may be long or hostile, and a person reads this message.
+        // The input may be long or malicious, and this message is shown to users.
         let text = text.chars().filter(|c| !c.is_control()).take(64).collect();
         Self { text, expected }
     }
 }
 
-/// Computes a `UUIDv5`. The function of the `uuid` crate does not use the processor's instructions
-/// for SHA-1, and every event needs one.
+/// Computes a `UUIDv5`. Every event needs one, and the `uuid` crate's implementation does not use the CPU's SHA-1
+/// instructions.
 pub fn uuid_v5(namespace: &Uuid, name: &[u8]) -> Uuid {
     let hash = Sha1::new().chain_update(namespace).chain_update(name);
     let mut bytes = [0; 16];
@@ -39,7 +39,7 @@ pub fn uuid_v5(namespace: &Uuid, name: &[u8]) -> Uuid {
     uuid::Builder::from_sha1_bytes(bytes).into_uuid()
 }
 
-/// Implements everything but the check itself for an identifier that is written as text.
+/// Implements everything except validation for an identifier with a string representation.
 macro_rules! text_form {
     ($name:ident, $format:expr) => {
         impl fmt::Debug for $name {
@@ -70,7 +70,7 @@ macro_rules! text_form {
     };
 }
 
-/// Implements `Serialize` for identifiers whose text is composed when they are written.
+/// Implements `Serialize` for identifiers whose string form is built on demand.
 macro_rules! serialize_as_text {
     ($($name:ident)+) => {$(
         impl Serialize for $name {
@@ -106,12 +106,12 @@ macro_rules! uuid_id {
         impl FromStr for $name {
             type Err = InvalidId;
 
-            /// Accepts only the hyphenated lower-case form, so that one id has one spelling.
+            /// Accepts only the lowercase hyphenated form, so that each ID has exactly one representation.
             fn from_str(text: &str) -> Result<Self, InvalidId> {
                 let mut spelled = Uuid::encode_buffer();
                 match Uuid::try_parse(text) {
                     Ok(uuid) if uuid.hyphenated().encode_lower(&mut spelled) == text => Ok(Self(uuid)),
-                    _ => Err(InvalidId::new(text, "a lower-case hyphenated UUID")),
+                    _ => Err(InvalidId::new(text, "a lowercase hyphenated UUID")),
                 }
             }
         }
@@ -122,21 +122,21 @@ macro_rules! uuid_id {
 }
 
 uuid_id! {
-    /// An intent and everything that follows from it: the id of an execution aggregate.
+    /// The ID of an execution aggregate, which covers an intent and everything that results from it.
     ExecutionId
-    /// The intent itself. Each execution has one.
+    /// The ID of an intent. Each execution has one.
     IntentId
-    /// A compiled plan: `UUIDv5` of the execution and the plan's hash.
+    /// The ID of a compiled plan: a `UUIDv5` of the execution ID and the plan's hash.
     PlanId
-    /// A round of votes on a blocked step.
+    /// The ID of a round of voting on a blocked step.
     BlockId
-    /// A draft that was offered for an intent.
+    /// The ID of a draft submitted for an intent.
     DraftId
-    /// An event, or a wake-up that is not in the log (a timer).
+    /// The ID of an event, or of a timer, which is not stored in the log.
     EventId
-    /// A run of a process. Each start of the process gets a new id.
+    /// The ID of a process instance. It changes each time the process starts.
     Incarnation
-    /// A request to install a skill.
+    /// The ID of a request to install a skill.
     InstallationId
 }
 
@@ -182,37 +182,37 @@ macro_rules! text_id {
 }
 
 text_id! {
-    /// A tenant. `global` is reserved for shared skills and floor policy.
-    WorkspaceId("a workspace id: 1 to 63 of `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
+    /// The ID of a tenant. `global` is reserved for shared skills and the baseline policy.
+    WorkspaceId("a valid workspace ID: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-    /// A step of a plan, unique within it.
-    StepId("a step id: 1 to 64 of letters, digits, `_` and `-`", 64, "^[A-Za-z0-9_-]+$")
+    /// The ID of a step, unique within its plan.
+    StepId("a valid step ID: use 1 to 64 letters, digits, `_` or `-`", 64, "^[A-Za-z0-9_-]+$")
         |text| text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-'));
-    /// A message that steps of an execution wait for.
-    SignalName("a signal's name: 1 to 64 of letters, digits, `_`, `-` and `.`", 64, "^[A-Za-z0-9._-]+$")
+    /// The name of a signal that steps of an execution can wait for.
+    SignalName("a valid signal name: use 1 to 64 letters, digits, `_`, `-` or `.`", 64, "^[A-Za-z0-9._-]+$")
         |text| text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'.'));
-    /// A person or program that authenticates.
-    PrincipalId("a principal id: 1 to 128 of letters, digits and `._@:+-`", 128, "^[A-Za-z0-9._@:+-]+$")
+    /// The ID of an authenticated user or program.
+    PrincipalId("a valid principal ID: use 1 to 128 letters, digits or any of `._@:+-`", 128, "^[A-Za-z0-9._@:+-]+$")
         |text| text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'@' | b':' | b'+' | b'-'));
-    /// A skill's name, without version. It may contain any characters except the separators of a
-    /// plan's pin, and characters that cannot be seen: people approve a skill by sight.
-    SkillKey("a skill key: 1 to 200 visible characters without white space, `/`, `@` and `#`", 200, "^[^\\s/@#\\u0000-\\u001f\\u007f-\\u009f\\u00ad\\u061c\\u180e\\u200b-\\u200f\\u202a-\\u202e\\u2060-\\u206f\\ufeff\\ufff9-\\ufffb]+$")
+    /// A skill's name, without the version. It may contain any characters except pin separators and invisible
+    /// characters, because approvers identify a skill by reading its name.
+    SkillKey("a valid skill key: use 1 to 200 visible characters, excluding whitespace, `/`, `@` and `#`", 200, "^[^\\s/@#\\u0000-\\u001f\\u007f-\\u009f\\u00ad\\u061c\\u180e\\u200b-\\u200f\\u202a-\\u202e\\u2060-\\u206f\\ufeff\\ufff9-\\ufffb]+$")
         |text| text.chars().all(|c| !c.is_whitespace() && !c.is_control() && !matches!(c, '/' | '@' | '#') && !is_invisible(c));
-    /// An action of a skill.
-    ActionName("an action name: 1 to 64 of letters, digits, `_`, `-` and `.`", 64, "^[A-Za-z0-9._-]+$")
+    /// The name of a skill's action.
+    ActionName("a valid action name: use 1 to 64 letters, digits, `_`, `-` or `.`", 64, "^[A-Za-z0-9._-]+$")
         |text| text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'-' | b'.'));
-    /// A destination of notices, as the operator calls it.
-    DestinationName("the name of a destination: 1 to 63 of `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
+    /// The name of a notification destination, chosen by the operator.
+    DestinationName("a valid destination name: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-    /// A schedule, as the person who creates it calls it.
-    ScheduleId("the id of a schedule: 1 to 63 of `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
+    /// The ID of a schedule, chosen by its creator.
+    ScheduleId("a valid schedule ID: use 1 to 63 characters from `a-z`, `0-9` and `-`", 63, "^[a-z0-9-]+$")
         |text| text.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-    /// A semantic version, as it was written.
+    /// A semantic version, preserved as written.
     SkillVersion("a semantic version such as `1.4.0`", 64, "^[0-9]+\\.[0-9]+\\.[0-9]+")
         |text| semver::Version::parse(text).is_ok();
 }
 
-/// Format characters, which join, split or reverse the characters beside them.
+/// Returns whether `c` is a Unicode format character, which joins, splits or reorders adjacent characters.
 fn is_invisible(c: char) -> bool {
     matches!(
         c,
@@ -235,7 +235,7 @@ impl Borrow<str> for WorkspaceId {
 }
 
 impl WorkspaceId {
-    /// The workspace of shared skills and of the policy nobody may loosen.
+    /// The workspace that holds shared skills and the baseline policy, which other workspaces cannot relax.
     pub const GLOBAL: &str = "global";
 
     pub fn global() -> Self {
@@ -247,7 +247,7 @@ impl WorkspaceId {
     }
 }
 
-/// A run of an execution: `<executionId>:<n>`, n counting from 1.
+/// The ID of a run of an execution: `<executionId>:<n>`, where `n` starts at 1.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunId {
     pub execution: ExecutionId,
@@ -264,13 +264,13 @@ impl FromStr for RunId {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let refused = || InvalidId::new(text, "a run id `<executionId>:<n>`");
+        let refused = || InvalidId::new(text, "a valid run ID: expected `<executionId>:<n>`");
         let (execution, number) = text.split_once(':').ok_or_else(refused)?;
         let run = Self {
             execution: execution.parse().map_err(|_| refused())?,
             number: number.parse().map_err(|_| refused())?,
         };
-        // Refuses leading zeros, so that one number has one spelling.
+        // Reject leading zeros, so that each number has exactly one representation.
         if number.starts_with(|digit| matches!(digit, '1'..='9')) {
             Ok(run)
         } else {
@@ -279,8 +279,8 @@ impl FromStr for RunId {
     }
 }
 
-/// An incident: `<subject>:<n>`. The subject is the id of the aggregate that it is about, and n is the
-/// version of the event that raised it.
+/// The ID of an incident: `<subject>:<n>`. The subject is the ID of the affected aggregate, and `n` is the version
+/// of the event that raised the incident.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct IncidentId {
     pub subject: String,
@@ -297,7 +297,7 @@ impl FromStr for IncidentId {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let refused = || InvalidId::new(text, "the id of an incident, `<subject>:<n>`");
+        let refused = || InvalidId::new(text, "a valid incident ID: expected `<subject>:<n>`");
         let (subject, version) = text.rsplit_once(':').ok_or_else(refused)?;
         let is_number = version.starts_with(|digit| matches!(digit, '1'..='9'));
         let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
@@ -313,7 +313,7 @@ impl FromStr for IncidentId {
     }
 }
 
-/// The longest id of an aggregate is that of a skill.
+/// The maximum length of an incident's subject. Skills have the longest aggregate IDs.
 const INCIDENT_SUBJECT_CHARS_MAX: usize = 255;
 
 serialize_as_text!(RunId Pin IncidentId);
@@ -328,7 +328,7 @@ text_form!(
     json_schema!({ "type": "string", "pattern": "^[0-9a-f-]{36}:[1-9][0-9]*$" })
 );
 
-/// A skill at one version with one content: `key@version#digest`.
+/// A reference to an exact skill version and manifest: `key@version#digest`.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Pin {
     pub key: SkillKey,
@@ -347,7 +347,7 @@ impl FromStr for Pin {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let refused = || InvalidId::new(text, "a skill pin `key@version#digest`");
+        let refused = || InvalidId::new(text, "a valid skill pin: expected `key@version#digest`");
         let (key, rest) = text.split_once('@').ok_or_else(refused)?;
         let (version, digest) = rest.split_once('#').ok_or_else(refused)?;
         Ok(Self {

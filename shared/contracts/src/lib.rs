@@ -1,21 +1,20 @@
-//! The contracts between the services, and between them and their callers: identifiers, the
-//! subjects and envelopes of the log, one type per event, the operations with their errors, and the
-//! registry that lists them all.
+//! The contracts among the services and with their clients: identifiers, the subjects and envelopes of the event
+//! log, one type per event, the operations and their errors, and a registry of all of these.
 //!
-//! Deliberately absent: decisions (in `domain`) and anything that reads or writes a socket.
+//! This crate deliberately contains no decision logic (see `domain`) and no network I/O.
 //!
-//! * [`ids`], [`time`]: identifiers that prove their form, instants in milliseconds
-//! * [`canonical`]: RFC 8785 JSON and SHA-256, for everything that is hashed
-//! * [`subject`], [`envelope`]: where an event is stored, and how it looks on the wire
-//! * [`position`], [`record`]: the positions of readers, and events as they are read back
+//! * [`ids`], [`time`]: validated identifiers, and timestamps with millisecond precision
+//! * [`canonical`]: RFC 8785 JSON and SHA-256, for all hashed data
+//! * [`subject`], [`envelope`]: where an event is stored, and its wire format
+//! * [`position`], [`record`]: reader positions, and events as read from the log
 //! * [`event`], [`events`]: the closed set of events, one module per writer
-//! * [`plan`], [`facts`], [`limit`], [`bundle`], [`manifest`], [`notice`], [`hold`], [`schedule`]:
-//!   documents that events carry
-//! * [`draft`]: the form of a plan draft, for whoever writes one
-//! * [`operations`], [`problem`]: commands and queries, and their error answers
-//! * [`registry`]: all of them in one table, with grants, errors, capabilities
-//! * [`size`]: size limits of inputs and results
-//! * [`wording`]: text for people
+//! * [`plan`], [`facts`], [`limit`], [`bundle`], [`manifest`], [`notice`], [`hold`], [`schedule`]: documents
+//!   contained in events
+//! * [`draft`]: the schema of a plan draft, for authors
+//! * [`operations`], [`problem`]: commands and queries, and their error responses
+//! * [`registry`]: a table of all operations, with their grants, errors and capabilities
+//! * [`size`]: size limits for inputs and results
+//! * [`wording`]: helpers for user-facing text
 
 pub mod bundle;
 pub mod canonical;

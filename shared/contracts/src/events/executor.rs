@@ -1,4 +1,4 @@
-//! Events that the executor writes: runs, steps, and their ends.
+//! Events written by the executor, covering the lifecycle of runs and steps.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,12 +22,12 @@ payload! {
         started_at: Timestamp,
     }
 
-    /// The step needs a verdict now: its inputs have become known, or the policy is another.
+    /// The step needs a new verdict, because its inputs are now known or the policy has changed.
     StepProposed {
         execution_id: ExecutionId,
         run_id: RunId,
         step_id: StepId,
-        /// With every binding resolved, secrets as references.
+        /// The inputs, with all bindings resolved. Secrets appear as references.
         inputs: Value,
         inputs_digest: Digest,
         reason: ProposalReason,
@@ -37,7 +37,7 @@ payload! {
         facts_digest: Digest,
     }
 
-    /// The step waits for people.
+    /// The step is waiting for approval.
     StepBlocked {
         execution_id: ExecutionId,
         run_id: RunId,
@@ -54,11 +54,11 @@ payload! {
         facts_digest: Digest,
     }
 
-    /// Steps that could go on wait until holds are lifted.
+    /// Steps that are ready to run are waiting for holds to be lifted.
     ExecutionHeld {
         execution_id: ExecutionId,
         run_id: RunId,
-        /// Each step that waits, under the first hold that covers it.
+        /// The held steps, each listed under the first hold that covers it.
         held: Vec<HeldSteps>,
         held_at: Timestamp,
         catalogue: u64,
@@ -66,22 +66,24 @@ payload! {
         facts_digest: Digest,
     }
 
-    /// Written ahead of the effect: nothing is dispatched before this is stored.
+    /// A step attempt started. This is a write-ahead record: the request is dispatched only after the event is
+    /// stored.
     StepStarted {
         execution_id: ExecutionId,
         run_id: RunId,
         step_id: StepId,
         started_at: Timestamp,
-        /// Counts from 1 and on across runs.
+        /// The attempt number. It starts at 1 and continues across runs.
         attempt: u32,
-        /// Whether it takes over what another process left; not counted as a retry.
+        /// Whether this attempt takes over one that another process abandoned. A takeover does not count as a
+        /// retry.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         takeover: bool,
         owner: Incarnation,
         idempotency_key: Digest,
         pin: Pin,
         inputs_digest: Digest,
-        /// Of the completion token that the dispatched request carries.
+        /// The hash of the completion token in the dispatched request.
         token_hash: Digest,
         timeout_at: Timestamp,
         catalogue: u64,
@@ -89,7 +91,7 @@ payload! {
         facts_digest: Digest,
     }
 
-    /// The skill will complete the step later.
+    /// The skill accepted the step and will complete it asynchronously.
     StepAccepted {
         execution_id: ExecutionId,
         run_id: RunId,
@@ -110,7 +112,8 @@ payload! {
         /// The tool's result in its own protocol. The control plane does not interpret it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         native: Option<Value>,
-        /// Where the output deviates from the action's output schema. The worker asked to keep it.
+        /// Differences between the output and the action's output schema. The worker requested that the output be
+        /// kept anyway.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         deviations: Vec<Finding>,
     }
@@ -126,13 +129,14 @@ payload! {
         error_message: Option<String>,
         retryable: bool,
         outcome: EffectOutcome,
-        /// Set where the step is tried again.
+        /// The time of the next attempt. Present if the step will be retried.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         next_attempt_at: Option<Timestamp>,
-        /// Whether the call reached no worker, or no tool. The step waits, and uses up no try.
+        /// Whether the call never reached a worker or its tool. The step waits, and the call does not count against
+        /// its retry limit.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         unsent: bool,
-        /// Set if the worker reported that its tool cannot take the call yet.
+        /// Present if the worker reported that its tool is temporarily unavailable.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         unavailable: Option<Unavailable>,
         /// The tool's error in its own protocol. The control plane does not interpret it.
@@ -146,7 +150,7 @@ payload! {
         step_id: StepId,
         reason: String,
         skipped_at: Timestamp,
-        /// Set where the catalogue was the reason.
+        /// The catalog position. Present if the step was skipped because of the catalog.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]
@@ -161,7 +165,7 @@ payload! {
         compensated_at: Timestamp,
     }
 
-    /// Nothing new is started; what is in flight is waited for.
+    /// The execution is stopping. No new steps start, and steps in flight are allowed to finish.
     ExecutionStopping {
         execution_id: ExecutionId,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -171,7 +175,7 @@ payload! {
         step_id: Option<StepId>,
         cause: String,
         stopping_at: Timestamp,
-        /// Set where the catalogue was the reason.
+        /// The catalog position. Present if the execution is stopping because of the catalog.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]
@@ -196,10 +200,10 @@ payload! {
         error_message: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         problem: Option<Map<String, Value>>,
-        /// Of the step it failed by.
+        /// The step that caused the failure.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         step_id: Option<StepId>,
-        /// Set where the catalogue was the reason.
+        /// The catalog position. Present if the execution failed because of the catalog.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]
@@ -207,37 +211,38 @@ payload! {
     }
 }
 
-/// Why a step is judged again before it starts.
+/// The reason a step is re-evaluated before it starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ProposalReason {
-    /// Its inputs come from outputs of other steps.
+    /// The step's inputs depend on the outputs of other steps and are now known.
     InputsKnown,
-    /// Its last verdict used a bundle that is no longer the active one, or a newer version of its skill classifies
+    /// The step's last verdict used a bundle that is not the active one, or a newer version of its skill classifies
     /// its action differently.
     PolicyChanged,
-    /// It is about to start, and its verdict depends on the time or on a limit.
+    /// The step is about to start, and its verdict depends on the time or on a budget.
     AboutToStart,
 }
 
-/// A worker's request to wait for its tool, which is unreachable or limits the rate of calls.
+/// A worker's request to wait for its tool, which is unreachable or rate-limited.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Unavailable {
-    /// The shortest pause before the next call.
+    /// The minimum delay before the next call, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
-    /// The longest wait, up to 15 minutes. The default is the step's timeout.
+    /// The maximum time to wait, in milliseconds, up to 15 minutes. Defaults to the step's timeout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wait_ms: Option<u64>,
 }
 
-/// Whether a failed effect may have happened.
+/// Whether a failed step may have taken effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum EffectOutcome {
     NotDone,
-    /// Tried again only with the same key; never compensated or skipped without a human.
+    /// The outcome is unknown. The step is retried only with the same idempotency key, and is never compensated or
+    /// skipped without a human decision.
     Unknown,
 }
 
@@ -245,11 +250,11 @@ pub enum EffectOutcome {
 #[serde(rename_all = "snake_case")]
 pub enum CompletionOutcome {
     Succeeded,
-    /// Judged only, nothing run.
+    /// The plan was evaluated, but no steps were run.
     Observed,
 }
 
-/// Why a run failed.
+/// The reason a run failed.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -258,18 +263,18 @@ pub enum FailureCode {
     Cancelled,
     ApprovalRejected,
     ApprovalExpired,
-    /// By a second verdict; a first one rejects the plan.
+    /// Policy denied a step on re-evaluation. A denial in the initial evaluation rejects the plan instead.
     PolicyBlocked,
     StepFailed,
     SkillUnavailable,
     DeadlineExceeded,
-    /// Its history has as many events as one may have.
+    /// The execution's history reached the maximum number of events.
     HistoryFull,
 }
 
 impl FailureCode {
-    /// True if `execution.retry` may follow. A retry must not bypass the decision of a person or a
-    /// policy.
+    /// Returns whether `execution.retry` is allowed after this failure. A retry must not bypass a human or policy
+    /// decision.
     pub const fn may_retry(self) -> bool {
         match self {
             Self::StepFailed

@@ -1,16 +1,17 @@
-//! Events that the host of any service writes: problems that an operator has to look at.
+//! Events written by the host of any service, for problems that require an operator's attention.
 
 use crate::{ids::EventId, time::Timestamp};
 
 payload! {
-    /// A message that cannot be processed was set aside, or a history does not hold together.
+    /// An incident was raised: a message could not be processed and was set aside, or an event history is
+    /// inconsistent.
     IncidentRaised {
-        /// `POISON_MESSAGE`, `AGGREGATE_CORRUPT`, `LOG_FORKED`.
+        /// The incident code: `POISON_MESSAGE`, `AGGREGATE_CORRUPT` or `LOG_FORKED`.
         code: String,
         cause: String,
-        /// The aggregate it is about, `<workspace>/<kind>/<id>`.
+        /// The affected aggregate, as `<workspace>/<kind>/<id>`.
         about: String,
-        /// The event that could not be processed, where there is one.
+        /// The event that could not be processed, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         event_id: Option<EventId>,
         service: String,

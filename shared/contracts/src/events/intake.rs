@@ -1,4 +1,4 @@
-//! Events that intake writes: everything that comes from outside.
+//! Events written by intake, which records all external input.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ use crate::{
 };
 
 payload! {
-    /// An intent was accepted: the first event of every execution.
+    /// An intent was accepted. This is the first event of every execution.
     IntentReceived {
         execution_id: ExecutionId,
         intent_id: IntentId,
@@ -35,10 +35,10 @@ payload! {
         text: String,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         metadata: Option<Map<String, Value>>,
-        /// A plan draft that came with the intent.
+        /// A plan draft submitted with the intent.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         draft: Option<Value>,
-        /// Of the request, so that another body under one idempotency key is told apart.
+        /// The digest of the request, used to detect reuse of an idempotency key with a different body.
         request_digest: Digest,
         start: Start,
         mode: Mode,
@@ -49,7 +49,7 @@ payload! {
         schedule: Option<Occurrence>,
     }
 
-    /// An outside planner offered a draft.
+    /// An external planner submitted a draft.
     PlanDrafted {
         execution_id: ExecutionId,
         draft_id: DraftId,
@@ -60,7 +60,7 @@ payload! {
         drafted_at: Timestamp,
     }
 
-    /// The plan is to be judged again, before it starts.
+    /// Re-evaluation of the plan was requested before it started.
     PlanVerificationRequested {
         execution_id: ExecutionId,
         plan_id: PlanId,
@@ -68,7 +68,7 @@ payload! {
         requested_at: Timestamp,
     }
 
-    /// A run is started by hand.
+    /// A manual start of a run was requested.
     ExecutionStartRequested {
         execution_id: ExecutionId,
         plan_id: PlanId,
@@ -77,17 +77,17 @@ payload! {
         requested_at: Timestamp,
     }
 
-    /// One vote for a blocked step.
+    /// An approver voted to approve a blocked step.
     ExecutionApproved {
         execution_id: ExecutionId,
         run_id: RunId,
         step_id: StepId,
         block_id: BlockId,
         by: Actor,
-        /// As the voter sent it, never filled in.
+        /// The plan hash as sent by the approver. The server never fills it in.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         plan_hash: Option<Digest>,
-        /// As the voter sent it, never filled in.
+        /// The inputs digest as sent by the approver. The server never fills it in.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         inputs_digest: Option<Digest>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -95,7 +95,7 @@ payload! {
         approved_at: Timestamp,
     }
 
-    /// One vote against a blocked step: it ends the run.
+    /// An approver voted to reject a blocked step, which ends the run.
     ExecutionRejected {
         execution_id: ExecutionId,
         run_id: RunId,
@@ -110,7 +110,7 @@ payload! {
         rejected_at: Timestamp,
     }
 
-    /// A step that was accepted for later was completed from outside.
+    /// The result of an asynchronous step was reported.
     StepReported {
         execution_id: ExecutionId,
         run_id: RunId,
@@ -121,10 +121,10 @@ payload! {
         output: Option<Value>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
-        /// Stable, where the effect did not happen.
+        /// A stable error code, for a step that did not take effect.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error_code: Option<String>,
-        /// Whether the same may succeed later.
+        /// Whether a retry may succeed.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         retryable: Option<bool>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -156,7 +156,7 @@ payload! {
         resumed_at: Timestamp,
     }
 
-    /// A failed run goes on from its failed step.
+    /// A retry was requested. The failed run resumes from its failed step.
     RetryRequested {
         execution_id: ExecutionId,
         run_id: RunId,
@@ -165,28 +165,28 @@ payload! {
         reason: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         from: Option<StepId>,
-        /// Steps that may have been done, and are to be done again all the same.
+        /// Steps with an unknown outcome that were confirmed to run again.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         confirmed: Vec<StepId>,
-        /// Set if the retry resumes the rollback instead of the plan: the compensation steps that run again.
+        /// The compensation steps to run again. Present if the retry resumes the rollback instead of the plan.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         compensations: Vec<StepId>,
         requested_at: Timestamp,
     }
 
-    /// A person gave a step other inputs: before they were voted on, or after its run had failed.
+    /// A user corrected a step's inputs, either before the vote on them or after the run failed.
     StepCorrected {
         execution_id: ExecutionId,
         run_id: RunId,
         step_id: StepId,
-        /// All of them, with secrets as references.
+        /// The complete inputs. Secrets appear as references.
         inputs: Value,
         by: Actor,
         reason: String,
         corrected_at: Timestamp,
     }
 
-    /// A step that was over is to be done again, after its run had failed.
+    /// A finished step was reopened after its run failed, and will run again.
     StepReopened {
         execution_id: ExecutionId,
         run_id: RunId,
@@ -195,18 +195,18 @@ payload! {
         reopened_at: Timestamp,
     }
 
-    /// Something happened outside that a step waits for, or will.
+    /// An external signal was received. A step is waiting for it or will do so later.
     ExecutionSignalled {
         execution_id: ExecutionId,
         name: SignalName,
-        /// What is to be known about it; `null` where it is absent.
+        /// The signal's payload. Defaults to `null`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         data: Option<Value>,
         by: Actor,
         signalled_at: Timestamp,
     }
 
-    /// Somebody said more about what was asked for, to whoever decides on it. Nothing follows from it.
+    /// A comment was added to give approvers more context about the request. It does not affect the execution.
     ExecutionCommented {
         execution_id: ExecutionId,
         text: String,
@@ -214,7 +214,7 @@ payload! {
         commented_at: Timestamp,
     }
 
-    /// The requester reported whether it still waits for the result, or has received it.
+    /// The requester reported whether it is still waiting for the result or has received it.
     CallerReported {
         execution_id: ExecutionId,
         state: CallerState,
@@ -222,15 +222,16 @@ payload! {
         reported_at: Timestamp,
     }
 
-    /// An operator recorded the outcome of a step, during a rollback or after the run failed. It is not a field
-    /// of the retry that follows, because an older service would ignore the field and repeat the step.
+    /// An operator recorded the outcome of a step, during a rollback or after the run failed. This is a separate
+    /// event, not a field of the subsequent retry, because an older service would ignore the field and repeat the
+    /// step.
     StepResolved {
         execution_id: ExecutionId,
         /// The run that failed.
         run_id: RunId,
         step_id: StepId,
         resolution: Resolution,
-        /// What the step would have brought, where it was done.
+        /// The step's output, if it was resolved as done.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         output: Option<Value>,
         by: Actor,
@@ -244,7 +245,7 @@ payload! {
         version: SkillVersion,
         artifact_digest: String,
         manifest: SkillManifest,
-        /// Why this version may declare a lower effect or risk than an installed one.
+        /// The justification for declaring a lower effect or risk than an installed version.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         lowering_reason: Option<String>,
         by: Actor,
@@ -253,7 +254,7 @@ payload! {
 
     SkillDisabled {
         skill_key: SkillKey,
-        /// One version; all of them where it is absent.
+        /// The version to disable. If omitted, all versions are disabled.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         version: Option<SkillVersion>,
         by: Actor,
@@ -263,28 +264,28 @@ payload! {
     }
 
     PolicyActivationRequested {
-        /// SHA-256 of the bundle's canonical bytes.
+        /// The SHA-256 digest of the bundle's canonical JSON.
         hash: Digest,
         bundle: Bundle,
         by: Actor,
         requested_at: Timestamp,
     }
 
-    /// Whom to tell of what, from now on: all rules of the workspace.
+    /// The workspace's notification rules were replaced. The event contains the complete set.
     NoticesSet {
         notices: Vec<NoticeRule>,
         by: Actor,
         set_at: Timestamp,
     }
 
-    /// A message is to be sent to a destination, to see whether it takes any.
+    /// A test notification was requested, to check that a destination accepts messages.
     NoticeTestRequested {
         destination: DestinationName,
         by: Actor,
         requested_at: Timestamp,
     }
 
-    /// Nothing new begins of what the hold covers, until it is lifted.
+    /// A hold was placed. No new work starts within its scope until it is lifted.
     HoldPlaced {
         scope: HoldScope,
         by: Actor,
@@ -298,14 +299,13 @@ payload! {
         by: Actor,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         reason: Option<String>,
-        /// How many of the executions that wait go on each second.
+        /// The number of held executions to resume per second.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         per_second: Option<u32>,
         lifted_at: Timestamp,
     }
 
-    /// An intent is submitted at set times from now on, in the name of `by`. This replaces what the
-    /// schedule was before.
+    /// A schedule was created or replaced. It submits an intent at the specified times on behalf of `by`.
     ScheduleCreated {
         schedule_id: ScheduleId,
         cron: String,
@@ -318,17 +318,17 @@ payload! {
         draft: Option<Map<String, Value>>,
         start: Start,
         mode: Mode,
-        /// How long each run may take.
+        /// The time limit for each run, in milliseconds.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         deadline_after_ms: Option<u64>,
         overlap: Overlap,
-        /// How late a run that was missed is still made up for.
+        /// The catch-up window in milliseconds: how late a missed run may still be submitted.
         catch_up_ms: u64,
         by: Actor,
         created_at: Timestamp,
     }
 
-    /// Nothing more is submitted for the schedule.
+    /// A schedule was disabled and will submit no more intents.
     ScheduleDisabled {
         schedule_id: ScheduleId,
         by: Actor,
@@ -346,7 +346,7 @@ payload! {
     }
 }
 
-/// How a step ended that was completed from outside.
+/// The reported outcome of an asynchronous step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReportedOutcome {
@@ -354,15 +354,15 @@ pub enum ReportedOutcome {
     Failed,
 }
 
-/// What a person says of a step that may have been done, or that failed.
+/// An operator's resolution of a step that failed or has an unknown outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Resolution {
-    /// Its effect happened: the execution goes on with the output that the person gives.
+    /// The step took effect. The execution resumes with the output that the operator provides.
     Done,
-    /// Its effect did not happen: the step runs again, and nothing is in doubt.
+    /// The step is confirmed not to have taken effect, and runs again.
     NotDone,
-    /// It is done again, although its effect may have happened.
+    /// The step runs again, even though it may have taken effect.
     Retry,
 }
 
@@ -375,7 +375,7 @@ impl Resolution {
         }
     }
 
-    /// The words for it after "the step".
+    /// Returns the phrase that follows "the step" in a message.
     pub const fn told(self) -> &'static str {
         match self {
             Self::Done => "was done",
@@ -389,10 +389,11 @@ impl Resolution {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum CallerState {
-    /// It disconnected before the execution ended. Approvers see this.
+    /// The client disconnected before the execution finished. This is shown to approvers.
     Disconnected,
-    /// It waits for the result again.
+    /// The client is waiting for the result again.
     Waiting,
-    /// It has received the result of the finished execution. An identical request is now a new one.
+    /// The client has received the result of the finished execution. An identical request is now treated as a new
+    /// one.
     Collected,
 }

@@ -1,11 +1,11 @@
-//! Events that the notifier writes: what it knows of the destinations of a workspace's rules.
+//! Events written by the notifier, which report the status of the destinations in a workspace's notification rules.
 
 use crate::{notice::Destination, time::Timestamp};
 
 payload! {
-    /// How destinations stand: after a request, and where that changed.
+    /// The status of notification destinations, reported in response to a request or when a status changes.
     NoticesReported {
-        /// The version of the request that this answers, where there is one.
+        /// The version of the request event that this event responds to, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         answers: Option<u64>,
         destinations: Vec<Destination>,

@@ -1,4 +1,4 @@
-//! Events that the planner writes, on the way from an intent to a plan.
+//! Events written by the planner while it turns an intent into a plan.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,10 +11,10 @@ use crate::{
 };
 
 payload! {
-    /// An outside planner is asked for a draft.
+    /// A draft was requested from an external planner.
     DraftRequested {
         execution_id: ExecutionId,
-        /// Counts from 1; at most five drafts are taken.
+        /// The attempt number, starting at 1. At most five drafts are accepted.
         attempt: u32,
         requested_at: Timestamp,
         expires_at: Timestamp,
@@ -25,14 +25,14 @@ payload! {
         plan_id: PlanId,
         compiled_at: Timestamp,
         step_count: u32,
-        /// SHA-256 of the plan's canonical bytes.
+        /// The SHA-256 digest of the plan's canonical JSON.
         deterministic_hash: Digest,
         plan: Plan,
-        /// The skills the plan runs, each at one content.
+        /// The skills that the plan uses, each pinned to a version and manifest digest.
         pins: Vec<Pin>,
         source: PlanSource,
         compiler_version: u32,
-        /// Sequence of the catalogue the plan was compiled on.
+        /// The catalog position that the plan was compiled against.
         catalogue: u64,
         #[serde(rename = "factsdigest")]
         facts_digest: Digest,
@@ -47,10 +47,10 @@ payload! {
         reasons: Option<Vec<String>>,
         cause: RejectionCause,
         findings: Vec<Finding>,
-        /// Whether this ends the execution. Otherwise another draft is awaited.
+        /// Whether the rejection ends the execution. If not, the execution waits for another draft.
         #[serde(rename = "final")]
         is_final: bool,
-        /// Sequence of the catalogue it was decided on; absent for a draft that never came.
+        /// The catalog position that the decision was based on. Omitted if no draft was received.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         catalogue: Option<u64>,
         #[serde(rename = "factsdigest", default, skip_serializing_if = "Option::is_none")]
@@ -58,7 +58,7 @@ payload! {
     }
 }
 
-/// Where a plan's draft came from.
+/// The source of a plan's draft.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(
     rename_all = "camelCase",
@@ -66,17 +66,17 @@ payload! {
     tag = "kind"
 )]
 pub enum PlanSource {
-    /// The intent held a draft.
+    /// The draft was included in the intent.
     Intent,
     /// A playbook of an installed skill, with the intent's parameters.
     Playbook {
         skill: SkillKey,
         name: String,
-        /// Of the playbook's canonical bytes.
+        /// The digest of the playbook's canonical JSON.
         digest: Digest,
         params_digest: Digest,
     },
-    /// An outside planner's draft.
+    /// A draft from an external planner.
     Draft { draft_id: DraftId },
 }
 

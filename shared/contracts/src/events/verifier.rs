@@ -1,5 +1,5 @@
-//! Events that the verifier writes: verdicts on plans and steps, and answers to requests for skills
-//! and policies.
+//! Events written by the verifier: verdicts on plans and steps, and the results of skill installation and policy
+//! activation requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::{
 };
 
 payload! {
-    /// The verdict on a plan, blocked ones too.
+    /// The verdict on a plan. It is also recorded for blocked plans.
     PlanVerified {
         execution_id: ExecutionId,
         plan_id: PlanId,
@@ -24,7 +24,7 @@ payload! {
         risk_tier: RiskTier,
         steps: BTreeMap<StepId, StepVerdict>,
         facts: Facts,
-        /// Hash of the active bundle; absent where no policy is active, which denies.
+        /// The hash of the active bundle. Omitted if no policy is active, in which case the plan is denied.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         policy_version: Option<Digest>,
         engine_version: String,
@@ -34,19 +34,19 @@ payload! {
         facts_digest: Digest,
     }
 
-    /// The second verdict: on a step whose inputs or whose policy have become known anew.
+    /// A step was re-evaluated because its inputs became known or the policy changed.
     StepJudged {
         execution_id: ExecutionId,
         run_id: RunId,
         step_id: StepId,
-        /// The version of the `execution.step.proposed` that it answers.
+        /// The version of the `execution.step.proposed` event that this event responds to.
         answers: u64,
         inputs_digest: Digest,
-        /// The new verdict with its reasons, tier and approval rule, as members of the event.
+        /// The new verdict with its reasons, risk tier and approval rule, as top-level fields of the event.
         #[serde(flatten)]
         verdict: StepVerdict,
         facts: StepFacts,
-        /// The limits in which the step counts from now on, because this verdict lets it start.
+        /// The budgets that the step now counts against, because this verdict allows it to start.
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         counts: BTreeSet<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,17 +58,17 @@ payload! {
         facts_digest: Digest,
     }
 
-    /// One total of a budget changed. The event contains the whole new total, so the last event is sufficient
-    /// to evaluate a step.
+    /// A budget total changed. The event contains the complete new total, so the latest event is sufficient to
+    /// evaluate a step.
     BudgetUpdated {
-        /// The name of the limit in the policy bundle.
+        /// The name of the budget in the policy bundle's `limits`.
         name: String,
-        /// The hour, day or month.
+        /// The time window: an hour, day or month.
         window: String,
         change: BudgetChange,
-        /// The sum of all reservations that were not released.
+        /// The sum of all reservations that have not been released.
         reserved: Tally,
-        /// Totals that earlier releases stored outside the log, by their ids. They count too.
+        /// Totals that earlier releases stored outside the log, keyed by ID. They also count against the budget.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         imported: BTreeMap<Digest, Tally>,
         updated_at: Timestamp,
@@ -85,7 +85,7 @@ payload! {
         provenance: Option<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         manifest_digest: Option<Digest>,
-        /// Of the trust document it was checked against.
+        /// The digest of the trust configuration that the skill was verified against.
         trust_digest: Digest,
         report: VerificationReport,
         catalogue: u64,

@@ -1,4 +1,4 @@
-//! Approval rules: the people who may vote on a step, and the times at which they may.
+//! Approval rules, which define who may vote on a step and when.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -8,58 +8,59 @@ use serde::{Deserialize, Serialize};
 use super::{Actor, ActorType};
 use crate::{ids::PrincipalId, time::Timestamp};
 
-/// What it takes for a blocked step to go on.
+/// The approvals that a blocked step needs before it can run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApprovalRule {
-    /// How many different people, at least 1. The requester is never one of them.
+    /// The number of distinct approvers required, at least 1. The requester never counts as one.
     pub quorum: u32,
-    /// Any of these makes a voter eligible; never empty.
+    /// The eligible approvers. A voter must match at least one entry. Never empty.
     pub eligible: BTreeSet<Eligible>,
     pub expires_after_ms: u64,
-    /// Whether a vote must name the plan's hash.
+    /// Whether a vote must include the plan's hash.
     pub plan_hash_required: bool,
-    /// Further voters, each for a part of the time.
+    /// Additional approvers, each eligible for a limited period.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub deputies: BTreeSet<Deputy>,
-    /// Whether an approver may approve their own correction of the step. It never applies at high risk.
+    /// Whether an approver may approve their own correction of the step. It never applies to high-risk steps.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub edit_and_approve: bool,
 }
 
-/// Who may vote.
+/// A principal or group that may vote.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Eligible {
-    /// Everyone who holds this grant.
+    /// Any principal that has this grant.
     Grant(String),
     Principal(PrincipalId),
 }
 
-/// A voter who stands in for a period, or to whom a step is escalated. All bounds that are present apply.
+/// An approver who substitutes for another during a period, or to whom a step is escalated. All specified bounds
+/// apply.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Deputy {
     pub who: Eligible,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Timestamp>,
-    /// The first instant at which a vote is too late.
+    /// The end of the period, exclusive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
-    /// The share of the time for votes that must have passed, in percent.
+    /// The percentage of the approval window that must elapse before the deputy may vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after_percent: Option<u32>,
 }
 
-/// The time in which a deputy may vote on one waiting step.
+/// The period during which a deputy may vote on a blocked step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DeputyPeriod {
     pub who: Eligible,
     pub from: Timestamp,
-    /// The first instant at which a vote is too late.
+    /// The end of the period, exclusive.
     pub until: Timestamp,
 }
 
@@ -72,7 +73,7 @@ impl Eligible {
     }
 }
 
-/// The form that annotations use.
+/// Uses the syntax of policy annotations.
 impl fmt::Display for Eligible {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -83,7 +84,7 @@ impl fmt::Display for Eligible {
 }
 
 impl Deputy {
-    /// A voter without any bounds.
+    /// Creates a deputy with no time bounds.
     pub const fn always(who: Eligible) -> Self {
         Self {
             who,
@@ -94,7 +95,7 @@ impl Deputy {
     }
 }
 
-/// The form that annotations use.
+/// Uses the syntax of policy annotations.
 impl fmt::Display for Deputy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.who)?;
@@ -112,14 +113,15 @@ impl fmt::Display for Deputy {
 }
 
 impl ApprovalRule {
-    /// True if `voter` may vote, now or at another time, on a request by `requester` that waits since `opened`.
+    /// Returns whether `voter` may vote at any time on a request by `requester` that has been pending since
+    /// `opened`.
     pub fn names(&self, voter: &Actor, requester: &Actor, opened: Timestamp) -> bool {
         voter.kind != ActorType::Agent
             && !voter.shares_a_person_with(requester)
             && (self.is_approver(voter) || self.periods(opened).any(|it| it.who.includes(voter)))
     }
 
-    /// True if `voter` may vote at the time `at`. The caller checks the expiry.
+    /// Returns whether `voter` may vote at time `at`. The caller must check for expiry.
     pub fn admits(
         &self,
         voter: &Actor,
@@ -133,14 +135,14 @@ impl ApprovalRule {
             && (self.is_approver(voter) || self.periods(opened).any(is_on_duty))
     }
 
-    /// The periods of the deputies for a step that waits since `opened`. None of them is empty.
+    /// Returns the deputies' periods for a step that has been pending since `opened`. Empty periods are omitted.
     pub fn periods(&self, opened: Timestamp) -> impl Iterator<Item = DeputyPeriod> {
         self.deputies
             .iter()
             .filter_map(move |deputy| self.period(deputy, opened))
     }
 
-    /// The first time at which a step that waits since `opened` is escalated to anybody.
+    /// Returns the time of the first escalation for a step that has been pending since `opened`.
     pub fn escalates_at(&self, opened: Timestamp) -> Option<Timestamp> {
         let escalations = self.deputies.iter().filter(|it| it.after_percent.is_some());
         escalations
