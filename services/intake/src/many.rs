@@ -1,5 +1,5 @@
-//! `controlPlane.execution.cancel.many`, `.pause.many`, `.resume.many`, `.retry.many`: one request
-//! about many executions. Each is decided by itself and gets its ordinary event.
+//! `controlPlane.execution.cancel.many`, `.pause.many`, `.resume.many`, `.retry.many`: bulk operations. Each
+//! execution is decided independently and gets the same event as in a single operation.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -22,7 +22,7 @@ use futures::{StreamExt as _, stream};
 
 use crate::{call::Call, execution::status, history::History, intent, refusal::Rejected};
 
-/// Executions that one request writes to at once. More would keep the log from others.
+/// The number of executions that one request writes to concurrently. A higher value would starve other writers.
 const AT_ONCE: usize = 8;
 
 pub(crate) async fn cancel(call: &Call<'_>, input: ManyInput) -> Result<ManyOutput, Problem> {
@@ -51,7 +51,7 @@ pub(crate) async fn resume(call: &Call<'_>, input: ResumeManyInput) -> Result<Ma
     .await
 }
 
-/// Retries without confirming anything: a step that may have been done needs a look of its own.
+/// Retries without confirming any step, because a step with an unknown outcome must be reviewed individually.
 pub(crate) async fn retry(call: &Call<'_>, input: ManyInput) -> Result<ManyOutput, Problem> {
     let by = call.acting(input.by.as_ref())?;
     let reason = input.reason.as_deref();
@@ -92,13 +92,13 @@ where
     })
 }
 
-/// A request, and the decision that it asks for about each execution.
+/// A bulk request and the decision that it applies to each execution.
 struct Request<'a, D> {
     call: &'a Call<'a>,
     /// Absent if the caller sent no idempotency key.
     id: Option<EventId>,
     decide: D,
-    /// Set once the log has not answered. Otherwise the caller would wait for each execution.
+    /// Set once the log is unavailable, so that the caller does not wait for a timeout on every execution.
     is_silent: AtomicBool,
 }
 
@@ -125,7 +125,7 @@ where
         let aggregate = AggregateId::execution(self.call.principal.workspace.clone(), id);
         let decide = |history: &History<Execution>, now| {
             let mut causes = history.events.iter().map(|it| it.attributes.causation);
-            // What was carried out stays so, whatever has happened since.
+            // This request was already applied. Do not apply it again, even if the state has changed since.
             if self.id.is_some() && causes.any(|cause| cause == self.id) {
                 return Ok(Vec::new());
             }

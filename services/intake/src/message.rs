@@ -1,4 +1,4 @@
-//! Signals and comments: what an open execution is told.
+//! Signals and comments sent to an unfinished execution.
 
 use contracts::{
     canonical,
@@ -14,7 +14,7 @@ use crate::{
     execution::{decided, status, unrecorded},
 };
 
-/// The largest message, as JSON. An execution keeps all of them in its state.
+/// The maximum size of a signal's data as JSON. An execution keeps all signals in its state.
 const DATA_BYTES_MAX: usize = 64 * 1024;
 const TEXT_CHARS_MAX: usize = 2000;
 
@@ -22,7 +22,7 @@ pub(crate) async fn signal(call: &Call<'_>, input: SignalInput) -> Result<Signal
     if let Some(data) = &input.data {
         let fault = match canonical::to_bytes(data) {
             Ok(bytes) if bytes.len() > DATA_BYTES_MAX => Some(format!(
-                "{} bytes; at most {DATA_BYTES_MAX} are taken: send a reference to what is large",
+                "is {} bytes, but the limit is {DATA_BYTES_MAX}: send a reference to large data instead",
                 bytes.len()
             )),
             Ok(_) => None,
@@ -59,7 +59,7 @@ pub(crate) async fn comment(
     let text = input.text.trim();
     let length = text.chars().count();
     if !(1..=TEXT_CHARS_MAX).contains(&length) {
-        let fault = format!("{length} characters; 1 to {TEXT_CHARS_MAX} are taken");
+        let fault = format!("must be 1 to {TEXT_CHARS_MAX} characters, got {length}");
         return Err(one_finding("/text", INVALID_VALUE, fault));
     }
     let by = call.actor();

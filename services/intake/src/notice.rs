@@ -12,8 +12,8 @@ use domain::notices::{self, Notices};
 
 use crate::{call::Call, history::History};
 
-/// Stores the rules. The notifier answers with how the destinations stand; the rules hold without its
-/// answer too.
+/// Stores the notification rules. The notifier responds with the status of the destinations, but the rules apply
+/// even without its response.
 pub(crate) async fn set(call: &Call<'_>, input: SetInput) -> Result<SetOutput, Problem> {
     let aggregate = AggregateId::notices(call.principal.workspace.clone());
     let done = call
@@ -62,14 +62,14 @@ pub(crate) async fn test(call: &Call<'_>, input: TestInput) -> Result<TestOutput
     })
 }
 
-/// The version of the last request of a kind.
+/// Returns the version of the last matching request.
 fn asked(history: &History<Notices>, is_it: impl Fn(&Event) -> bool) -> u64 {
     let mut events = history.events.iter().rev();
     let asked = events.find(|recorded| is_it(&recorded.event));
     asked.map_or(0, Recorded::version)
 }
 
-/// The notifier's answer to the request at a version.
+/// Returns the notifier's response to the request with the given version.
 fn answer(history: &History<Notices>, asked: u64) -> Option<Vec<Destination>> {
     history.last(|event| {
         let Event::NoticesReported(report) = event else {

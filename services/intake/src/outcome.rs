@@ -1,4 +1,4 @@
-//! Waits for events that another service will append, with a short-lived reader of one aggregate.
+//! Waits for events that another service will append, using a short-lived reader for one aggregate.
 
 use contracts::{
     problem::{Code, Problem},
@@ -10,12 +10,12 @@ use journal::tail::Scope;
 
 use crate::{call::Call, history::History};
 
-/// The answer to a request, as far as a history shows it. `None` means that there is no answer yet.
+/// The result of a request according to a history, or `None` if there is no result yet.
 pub(crate) type Outcome<T> = Option<Result<T, Problem>>;
 
 impl Call<'_> {
-    /// Follows the aggregate until `outcome` gives an answer, or the time is up. The history is
-    /// checked after each event, so that a state that soon passes is not missed.
+    /// Watches the aggregate until `outcome` returns a result or the timeout expires. The history is checked after
+    /// each event, so that short-lived states are not missed.
     pub async fn outcome<A, T>(
         &self,
         history: &mut History<A>,
@@ -35,7 +35,7 @@ impl Call<'_> {
         let stopped = self.intake.host.shutdown.cancelled();
         let known = tokio::select! {
             biased;
-            // The request is stored, so a shutdown does not wait for its outcome.
+            // The request is already stored, so shutdown does not wait for its outcome.
             () = stopped => None,
             known = tokio::time::timeout_at(until, following) => known.ok().flatten(),
         };
@@ -43,7 +43,7 @@ impl Call<'_> {
     }
 }
 
-/// Returns `None` if the aggregate cannot be followed. The request is stored all the same.
+/// Returns `None` if the aggregate cannot be watched. The request remains stored.
 async fn follow<A: Aggregate, T>(
     call: &Call<'_>,
     history: &mut History<A>,
@@ -62,12 +62,16 @@ async fn follow<A: Aggregate, T>(
     loop {
         let entry = tail.next().await;
         match entry.recorded {
-            // This binary cannot interpret the decisions of newer rules.
+            // This binary cannot interpret decisions made under a newer rules version.
             Ok(recorded) if known(&recorded).is_err() => return None,
             Ok(recorded) => history.push(entry.position, recorded),
             Err(error) => {
                 let subject = entry.raw.subject;
-                tracing::warn!(reason = chain(&error), subject, "cannot see an outcome");
+                tracing::warn!(
+                    reason = chain(&error),
+                    subject,
+                    "cannot read an event while waiting for an outcome"
+                );
                 return None;
             }
         }

@@ -40,14 +40,14 @@ pub(crate) async fn compile(
             .await;
     };
     let asked = RequestedPlan::Of(intake::draft_id(id, &draft));
-    // A caller that submits an intent and offers a draft at once is a moment ahead of the planner's
+    // A caller that offers a draft right after submitting the intent may be slightly ahead of the planner's draft
     // request.
     let ready = call
         .outcome(&mut history, &aggregate, |history| {
             (!intake::planner_goes_on(history.state().known()?)).then_some(Ok(()))
         })
         .await;
-    // The decision below gives the right answer, whether or not the planner's request has come.
+    // The decision below is correct whether or not the planner's request has arrived.
     drop(ready);
     let decided = call
         .carry_out_on(
@@ -125,7 +125,7 @@ pub(crate) async fn verify(call: &Call<'_>, input: VerifyInput) -> Result<Verify
         })
         .await?;
     let mut history = done.history;
-    // A verdict is awaited from here on, whether this request or an earlier one asked for it.
+    // Wait for a verdict after this version, whether this request or an earlier one triggered it.
     let asked_at = history.state().version();
     let output = call
         .outcome(&mut history, &aggregate, |history| {
@@ -179,7 +179,7 @@ fn judged(history: &History<Execution>, verified: &PlanVerified) -> VerifyOutput
 fn not_active(active: Option<&str>) -> Problem {
     let detail = match active {
         Some(active) => format!("the active policy is `{active}`"),
-        None => "no policy is active, and without one every plan is blocked".to_owned(),
+        None => "no policy is active, so every plan is blocked".to_owned(),
     };
     Problem::new(Code::PolicyNotActive, detail)
 }
@@ -188,10 +188,7 @@ pub(crate) fn follow(error: &FollowError) -> Problem {
     match error {
         FollowError::Unavailable(error) => refusal::unavailable(error),
         FollowError::Newer(_) | FollowError::Unreadable { .. } | FollowError::CutBack { .. } => {
-            tracing::error!(
-                reason = journal::chain(error),
-                "the catalogue cannot be used"
-            );
+            tracing::error!(reason = journal::chain(error), "the catalog is unusable");
             Problem::new(Code::LogUnavailable, error.to_string())
         }
     }

@@ -1,4 +1,4 @@
-//! `controlPlane.policy.activate`: the only way a policy changes.
+//! `controlPlane.policy.activate`: the only way to change a policy.
 
 use contracts::{
     bundle::BundleFinding,
@@ -23,8 +23,8 @@ pub(crate) async fn activate(
     })?;
     let too_much = ::policy::bounds::findings(&input.bundle);
     if !too_much.is_empty() {
-        // The verifier reads every stored bundle, and would read it again after each crash that it
-        // causes. A bundle beyond the bounds is therefore never stored.
+        // Never store a bundle that exceeds the limits. The verifier reads every stored bundle, so one that
+        // crashes it would cause a crash loop.
         return Err(refused(too_much));
     }
     let aggregate = AggregateId::policy(call.principal.workspace.clone());

@@ -1,8 +1,8 @@
-//! Lets requests of this process that write to the same aggregate wait for each other.
+//! Serializes this process's requests that write to the same aggregate.
 //!
-//! If they ran side by side, each request would read the whole history, and only one would win each
-//! version: a hundred votes at once would cost thousands of rounds. In a queue, each request
-//! continues from the state that the previous one knew.
+//! If they ran concurrently, each request would read the whole history and only one would win each version, so a
+//! hundred simultaneous votes would take thousands of rounds. In a queue, each request continues from the state of
+//! the previous one.
 
 use std::{
     any::Any,
@@ -13,32 +13,31 @@ use std::{
 use contracts::subject::AggregateId;
 use tokio::sync::OwnedMutexGuard;
 
-/// The state that the last request left to the next one.
+/// The state that the previous request passed to the next.
 type Left = Option<Box<dyn Any + Send>>;
 
 type Gate = Arc<tokio::sync::Mutex<Left>>;
 
-/// The aggregates that are written to now, each with the gate that its writers pass through.
+/// The aggregates that are currently being written to, each with the lock that serializes its writers.
 #[derive(Default)]
 pub(crate) struct Queue(Mutex<BTreeMap<AggregateId, Gate>>);
 
-/// A place in the queue of one aggregate. It is left when this is dropped.
+/// A position in the queue of one aggregate, released on drop.
 pub(crate) struct Place<'a> {
     queue: &'a Queue,
     aggregate: &'a AggregateId,
     gate: Option<Gate>,
     turn: Option<OwnedMutexGuard<Left>>,
-    /// Set if another request was ahead of this one, because it may have written.
+    /// Whether another request was ahead of this one and may therefore have written events.
     pub has_waited: bool,
 }
 
 impl Queue {
-    /// Waits until no other request of this process writes to the aggregate.
+    /// Waits until no other request in this process is writing to the aggregate.
     pub async fn enter<'a>(&'a self, aggregate: &'a AggregateId) -> Place<'a> {
         let gate = Arc::clone(self.gates().entry(aggregate.clone()).or_default());
         let turn = Arc::clone(&gate).try_lock_owned().ok();
-        // The place is created before waiting, so that a request that gives up leaves the queue
-        // too.
+        // Create the `Place` before waiting, so that a canceled request also leaves the queue.
         let mut place = Place {
             queue: self,
             aggregate,
@@ -58,16 +57,15 @@ impl Queue {
 }
 
 impl Place<'_> {
-    /// Takes the state that the previous request left.
+    /// Takes the state that the previous request passed on.
     pub fn take<T: 'static>(&mut self) -> Option<T> {
         let left = self.turn.as_mut()?.take()?;
         left.downcast().ok().map(|left| *left)
     }
 
-    /// Leaves a state to the next request, if one waits.
+    /// Passes a state to the next request, if one is waiting.
     pub fn leave<T: Clone + Send + 'static>(&mut self, known: &T) {
-        /// References to the gate without any other request: one in the queue, and two of this
-        /// place.
+        /// The gate's reference count when no other request is waiting: one in the queue and two in this `Place`.
         const OWN: usize = 3;
         let others = self.gate.as_ref().map_or(0, Arc::strong_count);
         if let Some(left) = self.turn.as_mut().filter(|_| others > OWN) {

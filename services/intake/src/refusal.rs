@@ -1,4 +1,4 @@
-//! Turns rejections and failures into answers.
+//! Converts rejections and failures to error responses.
 
 use contracts::{
     plan::Finding,
@@ -10,7 +10,7 @@ use host::write::WriteError;
 use journal::chain;
 use journal::{Unavailable, append::AppendError, history::LoadError};
 
-/// A refusal by a decider.
+/// A rejection by a decider.
 pub(crate) trait Rejected {
     fn problem(self) -> Problem;
 }
@@ -53,7 +53,7 @@ fn coded(code: &str, detail: String) -> Problem {
     match code.parse::<Code>() {
         Ok(code) => Problem::new(code, detail),
         Err(error) => {
-            tracing::error!(%error, detail, "a rejection has no code that can be answered");
+            tracing::error!(%error, detail, "a rejection has an unknown error code");
             Problem::new(Code::Internal, detail)
         }
     }
@@ -63,14 +63,20 @@ pub(crate) fn load(error: &LoadError) -> Problem {
     match error {
         LoadError::Unavailable(error) => unavailable(error),
         LoadError::Newer { .. } => {
-            tracing::error!(reason = chain(error), "newer event: upgrade");
+            tracing::error!(
+                reason = chain(error),
+                "found an event from a newer version: upgrade intake"
+            );
             Problem::new(
                 Code::LogUnavailable,
-                "the history holds an event that this intake is too old to read: upgrade it",
+                "the history contains an event that this version of intake cannot read: upgrade intake",
             )
         }
         LoadError::Corrupt { .. } | LoadError::Unreadable { .. } => {
-            tracing::error!(reason = chain(error), "a history cannot be used");
+            tracing::error!(
+                reason = chain(error),
+                "the event history is corrupt or unreadable"
+            );
             Problem::new(Code::ExecutionCorrupt, error.to_string())
         }
     }
@@ -80,46 +86,42 @@ pub(crate) fn write(error: &WriteError) -> Problem {
     match error {
         WriteError::Append(AppendError::Unavailable { .. }) => {
             tracing::warn!(reason = chain(error), "an append was not confirmed");
-            // The event may or may not be stored, so the answer must not claim either.
+            // The event may or may not be stored, so the response must not claim either.
             Problem::of(Code::LogUnavailable)
         }
         WriteError::Append(AppendError::Refused { .. }) => {
-            tracing::error!(
-                reason = chain(error),
-                "the broker refuses to store an event"
-            );
+            tracing::error!(reason = chain(error), "the broker rejected an event");
             Problem::new(
                 Code::LogUnavailable,
-                "the log takes no events, as when its disk is full: an operator has to act, and \
-                 intake's log has the reason",
+                "the event log is not accepting events, for example because its disk is full: ask an \
+                 operator to check intake's log",
             )
         }
         WriteError::Append(_) | WriteError::Encode(_) | WriteError::Conflict { .. } => {
-            tracing::error!(reason = chain(error), "an event cannot be stored");
+            tracing::error!(reason = chain(error), "failed to store an event");
             Problem::new(
                 Code::Internal,
-                "the event could not be stored; see intake's log",
+                "failed to store the event: see intake's log",
             )
         }
     }
 }
 
-/// The answer for events that the broker holds but cannot read.
+/// Returns the error for events that the broker has stored but cannot read.
 pub(crate) fn unread(aggregate: &AggregateId) -> Problem {
-    tracing::error!(%aggregate, "the broker has events of it and cannot read them");
+    tracing::error!(%aggregate, "the broker cannot read the stored events of the aggregate");
     Problem::new(
         Code::LogUnavailable,
-        "what was asked for before under this key is stored and cannot be read: an operator has to \
-         act, and the broker's log has the reason",
+        "an earlier request with this key is stored but cannot be read: ask an operator to check the broker's log",
     )
 }
 
 pub(crate) fn unavailable(error: &Unavailable) -> Problem {
-    tracing::warn!(reason = chain(error), "the log cannot be reached");
+    tracing::warn!(reason = chain(error), "the event log is unreachable");
     Problem::of(Code::LogUnavailable)
 }
 
-/// A finding that is not about one place in the request.
+/// Creates a finding that does not refer to a specific path in the request.
 pub(crate) fn finding(code: &str, message: &str) -> Finding {
     Finding {
         path: String::new(),

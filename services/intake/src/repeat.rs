@@ -1,7 +1,7 @@
 //! `intent.submit` with `join`, and `execution.caller.report`.
 //!
-//! The executions of one sender's identical requests are numbered, and their ids follow from the numbers.
-//! The log alone therefore shows which one is the latest, and every replica finds the same one.
+//! The executions of one sender's identical requests are numbered, and their IDs are derived from the numbers. The
+//! latest one can therefore be found from the log alone, and every replica finds the same one.
 
 use std::{
     collections::HashMap,
@@ -29,14 +29,14 @@ use crate::{
     intent::{self, Submitted},
 };
 
-/// The most requests whose latest number is cached. Without the cache, a search takes a number of lookups
-/// that is logarithmic in the number of repetitions.
+/// The maximum number of requests whose latest number is cached. Without the cache, the number of lookups is
+/// logarithmic in the number of repetitions.
 const CACHED_MAX: usize = 10_000;
 
-/// How often a request may lose the next number to an identical one that it cannot join.
+/// The maximum number of times that a request may lose the next number to an identical request that it cannot join.
 const ROUNDS_MAX: usize = 1000;
 
-/// The latest known number of each request, by the id of its first execution.
+/// The latest known number of each request, keyed by the ID of its first execution.
 #[derive(Default)]
 pub(crate) struct Repetitions(Mutex<HashMap<ExecutionId, u64>>);
 
@@ -54,12 +54,12 @@ impl Repetitions {
     }
 
     fn numbers(&self) -> MutexGuard<'_, HashMap<ExecutionId, u64>> {
-        // A panic cannot leave an entry half-written.
+        // A panic cannot leave an entry partially written.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Joins the execution of the last identical request if that is permitted, and otherwise starts the next.
+/// Joins the execution of the latest identical request if allowed, and otherwise starts a new one.
 pub(crate) async fn submit(
     call: &Call<'_>,
     submission: &Submission,
@@ -78,7 +78,7 @@ pub(crate) async fn submit(
         let latest = last_existing(repetitions.latest(id(1)), exists).await?;
         if latest > 0 {
             let history: History<Execution> = call.intake.load_if_there(&aggregate(latest)).await?;
-            // The outcome of a corrupt execution is unknown, so it is reported and not repeated.
+            // The outcome of a corrupt execution is unknown, so report it rather than repeat it.
             let known = intake::existing(history.state(), id(latest));
             let now = call.intake.host.now();
             if known.is_err() || known.is_ok_and(|known| intake::is_joinable(known, join, now)) {
@@ -93,7 +93,7 @@ pub(crate) async fn submit(
         }
         let stored = intent::store(call, id(latest + 1), submission, trace_id, true).await;
         let mut submitted = match stored {
-            // A concurrent request with another text took the number.
+            // A concurrent request with different intent text took the number.
             Err(problem) if problem.code == Code::IdempotencyConflict => continue,
             stored => stored?,
         };
@@ -101,18 +101,18 @@ pub(crate) async fn submit(
         if submitted.is_new {
             return Ok(submitted);
         }
-        // A concurrent identical request took the number. It was unfinished while this one was in flight.
+        // A concurrent identical request took the number. It was unfinished while this request was in flight.
         if join == Join::Always {
             submitted.output.joined = Some(true);
             return Ok(submitted);
         }
     }
-    let detail = "too many identical requests at once: retry later";
+    let detail = "too many concurrent identical requests: retry later";
     Err(Problem::new(Code::RateLimited, detail))
 }
 
-/// Finds the highest number that exists, given that the existing numbers count from 1 without gaps. The
-/// `hint` may be wrong in either direction.
+/// Finds the highest existing number, assuming that numbers start at 1 and have no gaps. `hint` may be too high or
+/// too low.
 async fn last_existing<F>(hint: u64, exists: impl Fn(u64) -> F) -> Result<u64, Problem>
 where
     F: Future<Output = Result<bool, Problem>>,

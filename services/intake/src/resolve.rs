@@ -1,4 +1,4 @@
-//! `controlPlane.execution.resolve`: a person says what became of a step whose run has failed.
+//! `controlPlane.execution.resolve`: a user records the actual outcome of a step in a failed run.
 
 use std::sync::Arc;
 
@@ -40,7 +40,7 @@ pub(crate) async fn resolve(
         step: step_id.clone(),
         run: input.run_id,
         resolution: input.resolution,
-        // An action that brings nothing has an empty output.
+        // An action that returns nothing has an empty output.
         output: match input.resolution {
             Resolution::Done => Some(input.output.unwrap_or_else(|| json!({}))),
             Resolution::NotDone | Resolution::Retry => None,
@@ -56,7 +56,7 @@ pub(crate) async fn resolve(
     })
     .await?;
     let said = said(&done.history, &step_id, input.run_id).ok_or_else(unrecorded)?;
-    // The word is stored from here on. A request that ended between the two is sent again.
+    // The resolution is now stored. If the request is interrupted before the next decision, the caller resends it.
     let done = decided(call, execution_id, |known, now| {
         if !resumes {
             return Ok(Vec::new());
@@ -87,7 +87,7 @@ pub(crate) async fn resolve(
     })
 }
 
-/// Refuses an output that nothing would use, and a word without a reason.
+/// Rejects an output that would not be used, and a resolution without a reason.
 fn check(input: &ResolveInput) -> Result<(), Problem> {
     let mut findings: Vec<Finding> = Vec::new();
     let mut found = |path: &str, code, why: String| {
@@ -95,13 +95,17 @@ fn check(input: &ResolveInput) -> Result<(), Problem> {
     };
     match (&input.output, input.resolution) {
         (Some(_), Resolution::NotDone | Resolution::Retry) => {
-            let why = "only a step that was done has an output";
+            let why = "an output is allowed only for a step that is resolved as done";
             found("/output", UNKNOWN_MEMBER, why.to_owned());
         }
         (Some(_), Resolution::Done) | (None, _) => {}
     }
     if input.reason.trim().is_empty() {
-        found("/reason", INVALID_VALUE, "say how you know".to_owned());
+        found(
+            "/reason",
+            INVALID_VALUE,
+            "a reason is required: describe how you verified the outcome".to_owned(),
+        );
     }
     if findings.is_empty() {
         Ok(())
@@ -110,7 +114,7 @@ fn check(input: &ResolveInput) -> Result<(), Problem> {
     }
 }
 
-/// The catalogue that an output is checked with. Where there is no output, none is read.
+/// Returns the catalog for validating the output. Reads nothing if the resolution has no output.
 async fn catalogue(call: &Call<'_>, resolution: Resolution) -> Result<Arc<Catalogue>, Problem> {
     if resolution != Resolution::Done {
         return Ok(Arc::new(Catalogue::empty()));
@@ -120,7 +124,7 @@ async fn catalogue(call: &Call<'_>, resolution: Resolution) -> Result<Arc<Catalo
     followed.map_err(|error| follow(&error))
 }
 
-/// The word about the step that is on record, from this request or an earlier one.
+/// Returns the recorded resolution of the step, from this request or an earlier one.
 fn said(
     history: &History<Execution>,
     step: &StepId,
@@ -135,7 +139,7 @@ fn said(
     })
 }
 
-/// The steps that keep the execution from going on after this run.
+/// Returns the steps that prevent the execution from resuming after this run.
 fn unresolved(history: &History<Execution>, run: RunId) -> Vec<StepId> {
     let known = history.state().known();
     known.map_or_else(Vec::new, |known| intake::unresolved(known, run))

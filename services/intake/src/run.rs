@@ -1,5 +1,5 @@
-//! `controlPlane.execution.pause`, `.resume`, `.retry`, `.abort`, `.shutdown`: requests about a
-//! run, by its own id.
+//! `controlPlane.execution.pause`, `.resume`, `.retry`, `.abort`, `.shutdown`: operations that target a run by its
+//! ID.
 
 use std::sync::Arc;
 
@@ -183,7 +183,7 @@ where
     .await
 }
 
-/// The members that all these answers have in common.
+/// The fields that all of these responses share.
 struct RunStanding {
     status: Status,
     execution_id: Option<ExecutionId>,

@@ -31,7 +31,7 @@ use crate::{call::Call, execution::unrecorded, plan::follow, refusal::Rejected};
 
 pub(crate) mod runs;
 
-/// The number of wrong, missing or extra letters in an id that still counts as a typing error.
+/// The maximum edit distance between two IDs that is treated as a typo.
 const SLIPS_MAX: usize = 2;
 
 pub(crate) async fn create(call: &Call<'_>, input: CreateInput) -> Result<CreateOutput, Problem> {
@@ -67,7 +67,7 @@ pub(crate) async fn disable(
 ) -> Result<DisableOutput, Problem> {
     let (id, reason) = (&input.schedule_id, input.reason.as_deref());
     if reason.is_some_and(|reason| reason.chars().count() > REASON_CHARS_MAX) {
-        let message = format!("use at most {REASON_CHARS_MAX} characters");
+        let message = format!("must be at most {REASON_CHARS_MAX} characters");
         return Err(one_finding("/reason", INVALID_VALUE, message));
     }
     let aggregate = AggregateId::schedule(call.principal.workspace.clone(), id);
@@ -89,42 +89,45 @@ pub(crate) async fn disable(
     })
 }
 
-/// The refusal of an id that differs from that of another schedule only by a typing error.
+/// Returns an error with a suggestion if the ID looks like a typo of an existing schedule's ID.
 async fn misspelt(call: &Call<'_>, id: &ScheduleId) -> Option<Problem> {
     let catalogue = call.intake.host.catalogue.confirmed_since(call.received);
     let catalogue = catalogue.await.ok()?;
     let schedules = catalogue.schedules(&call.principal.workspace);
     let near = schedules.map(|other| (slips(id.as_str(), other.as_str()), other));
     let (_, nearest) = near.min().filter(|(slips, _)| *slips <= SLIPS_MAX)?;
-    let detail = format!("there is no schedule `{id}`: is `{nearest}` meant?");
+    let detail = format!("schedule `{id}` not found: did you mean `{nearest}`?");
     Some(Problem::new(Code::ScheduleNotFound, detail))
 }
 
-/// Reads a definition, or returns everything that is wrong with it.
+/// Parses a schedule definition, or returns all of its errors.
 fn read(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreated, Problem> {
     let mut findings = Vec::new();
     let mut wrong = |path: &str, message: String| {
         findings.push(finding(path.to_owned(), INVALID_VALUE, message));
     };
     if input.text.len() > TEXT_BYTES_MAX {
-        wrong("/text", format!("at most {TEXT_BYTES_MAX} bytes"));
+        wrong("/text", format!("must be at most {TEXT_BYTES_MAX} bytes"));
     }
     let zone = timing::zone(input.time_zone.as_deref().unwrap_or(UTC));
     let zone = zone.map_err(|error| wrong("/timeZone", error.to_string()));
-    // An expression is checked all the same if its time zone is wrong.
+    // Validate the cron expression even if the time zone is invalid.
     let by = zone.clone().or_else(|()| timing::zone(UTC).map_err(|_| ()));
     let timing = by.and_then(|zone| {
         Timing::new(&input.cron, zone).map_err(|error| wrong("/cron", error.to_string()))
     });
     if bytes(input.draft.as_ref()) + bytes(input.metadata.as_ref()) > DEFINITION_BYTES_MAX {
         let most = DEFINITION_BYTES_MAX / 1024;
-        let message =
-            format!("draft and metadata have at most {most} KiB: put the plan into a playbook");
+        let message = format!(
+            "the draft and metadata must total at most {most} KiB: move the plan into a playbook"
+        );
         wrong("/draft", message);
     }
     let catch_up_ms = input.catch_up_ms.unwrap_or(CATCH_UP_MS);
     if !(CATCH_UP_MS_MIN..=CATCH_UP_MS_MAX).contains(&catch_up_ms) {
-        let message = format!("use {CATCH_UP_MS_MIN} (a minute) to {CATCH_UP_MS_MAX} (a week)");
+        let message = format!(
+            "must be between {CATCH_UP_MS_MIN} (one minute) and {CATCH_UP_MS_MAX} (one week)"
+        );
         wrong("/catchUpMs", message);
     }
     let longest = 1..=DEADLINE_AFTER_MS_MAX;
@@ -134,7 +137,7 @@ fn read(call: &Call<'_>, input: CreateInput) -> Result<ScheduleCreated, Problem>
     {
         wrong(
             "/deadlineAfterMs",
-            format!("use 1 to {DEADLINE_AFTER_MS_MAX} (a year)"),
+            format!("must be between 1 and {DEADLINE_AFTER_MS_MAX} (one year)"),
         );
     }
     match timing {
@@ -163,7 +166,7 @@ fn bytes(document: Option<&Map<String, Value>>) -> usize {
     written.map_or(0, |written| written.len())
 }
 
-/// Refuses an owner in whose name nothing could be submitted.
+/// Rejects an owner on whose behalf intents could not be submitted.
 fn may_run(call: &Call<'_>) -> Result<(), Problem> {
     call.principal.require(Grant::IntentSubmit)?;
     let (workspace, owner) = (&call.principal.workspace, &call.actor().id);
@@ -171,28 +174,28 @@ fn may_run(call: &Call<'_>) -> Result<(), Problem> {
         return Ok(());
     }
     let detail = format!(
-        "what `{owner}` may do is said by a token that will have expired when the schedule runs: create it as \
-         a principal of the principals file"
+        "the grants of `{owner}` come from a token that will have expired when the schedule runs: create \
+         the schedule as a principal from the principals file"
     );
     Err(Problem::new(Code::OwnerUnknown, detail))
 }
 
-/// Refuses one schedule too many, and one whose runs the planner would refuse. Otherwise nobody would hear
-/// of it before the first run.
+/// Rejects a schedule that exceeds the workspace's limit, or whose runs the planner would reject. Otherwise the
+/// error would go unnoticed until the first run.
 async fn fits(call: &Call<'_>, wanted: &ScheduleCreated) -> Result<(), Problem> {
     let workspace = &call.principal.workspace;
     let catalogue = call.intake.host.catalogue.confirmed_since(call.received);
     let catalogue = catalogue.await.map_err(|error| follow(&error))?;
     let others = catalogue.schedules(workspace);
     if others.filter(|id| **id != wanted.schedule_id).count() >= SCHEDULES_MAX {
-        let detail =
-            format!("a workspace has at most {SCHEDULES_MAX} schedules that are not disabled");
+        let detail = format!("a workspace can have at most {SCHEDULES_MAX} enabled schedules");
         return Err(Problem::new(Code::TooManySchedules, detail));
     }
     let faults: Vec<Finding> = run::faults(workspace, wanted, &catalogue);
     if faults.is_empty() {
         return Ok(());
     }
-    let detail = "no run of it would get a plan: correct what the findings name";
+    let detail =
+        "every run of this schedule would fail to compile: fix the errors listed in the findings";
     Err(Problem::new(Code::PlanRejected, detail).with_findings(faults))
 }

@@ -1,5 +1,5 @@
-//! Requests that may be large. Only manifests and the inputs and outputs of steps may exceed the ordinary limits of a
-//! request, so the work of compiling and evaluating a plan stays bounded.
+//! Size limits for large requests. Only manifests and step inputs and outputs may exceed the standard request
+//! limits, so the cost of compiling and evaluating a plan stays bounded.
 
 use contracts::{
     canonical::{decimal, reading::Reader},
@@ -14,10 +14,10 @@ use edge::http::{
 };
 use serde_json::{Map, Value};
 
-/// The path to the large values in the request of an operation. `*` matches any item of an array.
+/// Returns the path to the large values in an operation's request. `*` matches any array item.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "other operations have the ordinary limits"
+    reason = "other operations have the standard limits"
 )]
 const fn path(operation: OperationName) -> Option<&'static [&'static str]> {
     match operation {
@@ -29,7 +29,7 @@ const fn path(operation: OperationName) -> Option<&'static [&'static str]> {
     }
 }
 
-/// The reader for a request that may be large, or `None` for an ordinary one.
+/// Returns the reader for a request that may be large, or `None` if the standard limits apply.
 pub(crate) fn large_reader(operation: OperationName) -> Option<Reader> {
     if operation == OperationName::SkillInstall {
         return Some(Reader::DOCUMENT);
@@ -37,7 +37,7 @@ pub(crate) fn large_reader(operation: OperationName) -> Option<Reader> {
     path(operation).map(|_| Reader::LARGE_INPUT)
 }
 
-/// Applies the ordinary limits to everything but step values, and the limit for inputs to those.
+/// Applies the input size limit to step values, and the standard limits to everything else.
 pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> Result<(), Problem> {
     // Other fields are strings, which must not receive a tagged number.
     let is_number = |value: &Value| value.as_str().and_then(decimal::digits).is_some();
@@ -54,22 +54,24 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
     measure.object(request, path(operation));
     let detail = if measure.largest > INPUT_BYTES_MAX && operation == OperationName::SkillInstall {
         format!(
-            "the manifest has {} bytes, and the limit is {INPUT_BYTES_MAX}; divide its actions among several skills",
+            "the manifest is {} bytes, but the limit is {INPUT_BYTES_MAX}: split its actions across several skills",
             measure.largest
         )
     } else if measure.largest > INPUT_BYTES_MAX {
         format!(
-            "the data of one step has {} bytes, and the limit is {INPUT_BYTES_MAX}; send a link to the data instead",
+            "the data of one step is {} bytes, but the limit is {INPUT_BYTES_MAX}: send a link to the data instead",
             measure.largest
         )
     } else if measure.bytes > BYTES_MAX {
         format!(
-            "the request has {} bytes besides the data of steps, and the limit is {BYTES_MAX}; send large data as the inputs of a step",
+            "the request is {} bytes excluding step data, but the limit is {BYTES_MAX}: send large data as \
+             step inputs",
             measure.bytes
         )
     } else if measure.values > VALUES_MAX {
         format!(
-            "the request has {} values besides the data of steps, and the limit is {VALUES_MAX}; send large data as the inputs of a step",
+            "the request has {} values excluding step data, but the limit is {VALUES_MAX}: send large data \
+             as step inputs",
             measure.values
         )
     } else {
@@ -91,7 +93,7 @@ struct Measure {
 }
 
 impl Measure {
-    /// `path` leads from this value to step values, if there are any in it.
+    /// Measures a value. `path` leads from it to its step values, if it contains any.
     fn value(&mut self, value: &Value, path: Option<&[&str]>) {
         if path.is_some_and(<[_]>::is_empty) {
             self.largest = self.largest.max(size(value));

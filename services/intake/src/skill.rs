@@ -30,7 +30,7 @@ pub(crate) async fn install(
     if let Some(reason) = &input.lowering_reason
         && !(1..=REASON_CHARS_MAX).contains(&reason.trim().chars().count())
     {
-        let message = format!("use 1 to {REASON_CHARS_MAX} characters");
+        let message = format!("must be 1 to {REASON_CHARS_MAX} characters");
         return Err(one_finding("/loweringReason", INVALID_VALUE, message));
     }
     let install = Install {
@@ -46,8 +46,7 @@ pub(crate) async fn install(
         .carry_out::<Skill, _>(&aggregate, |history, now| {
             let (events, _) = skill::request_install(history.state(), &install, now)
                 .map_err(Rejected::problem)?;
-            // A skill that was installed before this rule existed may be installed again, because
-            // its content is the same.
+            // A skill installed before this check existed may be reinstalled, because its content is unchanged.
             let is_new = !history
                 .state()
                 .installed
@@ -62,7 +61,7 @@ pub(crate) async fn install(
     let id = asked(history.state(), &install).ok_or_else(|| {
         Problem::new(
             Code::Internal,
-            "the request is stored, and its fold does not show it",
+            "the request was stored but is missing from the folded state",
         )
     })?;
     let outcome = call
@@ -76,8 +75,8 @@ pub(crate) async fn install(
     }
 }
 
-/// Returns why a manifest is refused before anything is stored. The problem names all faults of the
-/// manifest, and not only those that it is refused for.
+/// Returns the error for a manifest that must be rejected before anything is stored. The error lists all problems
+/// in the manifest, not only those that cause the rejection.
 async fn faulty(manifest: &SkillManifest) -> Result<Option<Problem>, Problem> {
     if review::review(manifest).faults.is_empty() {
         return Ok(None);
@@ -91,7 +90,7 @@ async fn faulty(manifest: &SkillManifest) -> Result<Option<Problem>, Problem> {
     ))
 }
 
-/// The same problem, with the place of each finding that is about the manifest.
+/// Adds the manifest path to each of the problem's findings that refers to the manifest.
 async fn placed(manifest: SkillManifest, mut problem: Problem) -> Result<Problem, Problem> {
     let findings = std::mem::take(&mut problem.findings);
     let findings = compiling(move || review::placed(&manifest, findings)).await?;
@@ -109,20 +108,19 @@ fn within_manifest(findings: Vec<Finding>) -> Vec<Finding> {
     findings.collect()
 }
 
-/// Runs `work` on another thread than the one that answers, because the schemas of a manifest may
-/// take a while.
+/// Runs `work` on a blocking thread, because compiling a manifest's schemas can be slow.
 async fn compiling<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(|error| {
-        tracing::error!(%error, "a manifest was not looked at to its end");
+        tracing::error!(%error, "manifest validation did not complete");
         Problem::of(Code::Internal)
     })
 }
 
-/// Finds the installation that a request led to. Deciding again on the stored events appends
-/// nothing, and names the installation.
+/// Finds the installation that a request created. Repeating the decision on the stored events produces no new
+/// events and returns the installation ID.
 fn asked(skill: &Skill, install: &Install) -> Option<InstallationId> {
     let (events, id) = skill::request_install(skill, install, Timestamp::from_millis(0)).ok()?;
     events.is_empty().then_some(id)
@@ -155,8 +153,8 @@ fn checked(history: &History<Skill>, id: InstallationId) -> Outcome<InstallOutpu
     }
 }
 
-/// The answer for a rejected installation. Its code is that of the first issue, and its findings
-/// name all issues.
+/// Returns the error for a rejected installation. It has the code of the first issue, and its findings list all
+/// issues.
 fn refused(report: &VerificationReport, trust: &Digest) -> Problem {
     let first = report.issues.first();
     let code = first
@@ -200,7 +198,7 @@ pub(crate) async fn disable(
         disabled_at: disabled_at.ok_or_else(|| {
             Problem::new(
                 Code::Internal,
-                "the skill is disabled, and its fold does not show it",
+                "the skill was disabled, but the folded state does not reflect it",
             )
         })?,
         version: input.version,

@@ -1,4 +1,4 @@
-//! `controlPlane.execution.step.report`: the end of a step that is completed later.
+//! `controlPlane.execution.step.report`: reports the result of a step that completes asynchronously.
 
 use contracts::{
     canonical::Digest,
@@ -47,8 +47,7 @@ pub(crate) async fn report(call: &Call<'_>, input: ReportInput) -> Result<Report
     })
 }
 
-/// Reads the result that was reported. A success must not have the members of a failure, nor a
-/// failure those of a success.
+/// Parses the reported result. A success must not contain failure fields, and vice versa.
 fn result(input: ReportInput) -> Result<Result<Value, Failed>, Problem> {
     let mut findings: Vec<Finding> = Vec::new();
     let mut odd = |is_there: bool, path: &str, why: &str| {
@@ -58,19 +57,21 @@ fn result(input: ReportInput) -> Result<Result<Value, Failed>, Problem> {
     };
     let result = match input.outcome {
         ReportedOutcome::Completed => {
-            let why = "a step that is completed has no error";
+            let why = "not allowed for a completed step";
             odd(input.error_code.is_some(), "/errorCode", why);
             odd(input.error.is_some(), "/error", why);
             odd(input.retryable.is_some(), "/retryable", why);
             let path = "/output".to_owned();
             if input.output.is_none() {
-                let why = "what the action's output schema describes".to_owned();
+                let why =
+                    "a completed step requires an output that matches the action's output schema"
+                        .to_owned();
                 findings.push(finding(path, MISSING_MEMBER, why));
             }
             Ok(input.output.unwrap_or_default())
         }
         ReportedOutcome::Failed => {
-            let why = "a step that failed has no output";
+            let why = "not allowed for a failed step";
             odd(input.output.is_some(), "/output", why);
             Err(Failed {
                 code: input.error_code.map(|code| clipped(&code, CODE_CHARS_MAX)),

@@ -1,8 +1,8 @@
-//! Submits the intents of schedules when their times come.
+//! Submits the intents of schedules at their scheduled times.
 //!
-//! Each schedule has one timer, for its next time. When that fires, the intent of the time is stored, the
-//! timer for the time after it is armed, and only then the message is acknowledged. The execution's id follows
-//! from the schedule and the time. So whatever dies in between, each time has exactly one execution.
+//! Each schedule has one timer, set for its next occurrence. When the timer fires, intake stores the intent, sets
+//! the timer for the following occurrence, and only then acknowledges the message. The execution ID is derived from
+//! the schedule and the time, so each occurrence has exactly one execution, even after a crash between these steps.
 
 use std::{sync::Arc, time::Duration};
 
@@ -45,14 +45,14 @@ use tokio::time::{Instant, sleep};
 
 use crate::{Intake, call::Call, event::is_passing, history::History, intent, refusal::Rejected};
 
-/// The codes of the incidents about schedules.
+/// The incident codes for schedules.
 const REFUSED: &str = "SCHEDULE_REFUSED";
 const MISSED: &str = "SCHEDULE_MISSED";
 
-/// The delay before the broker is asked again for messages that it has refused.
+/// The delay before retrying after the broker refuses to deliver messages.
 const AGAIN_AFTER: Duration = Duration::from_secs(30);
 
-/// Submits intents until shutdown. Commands are served whatever happens here.
+/// Submits scheduled intents until shutdown. Failures here do not affect command handling.
 pub(crate) async fn submit_all(intake: Arc<Intake>) -> anyhow::Result<()> {
     let shutdown = intake.host.shutdown.clone();
     loop {
@@ -66,7 +66,7 @@ pub(crate) async fn submit_all(intake: Arc<Intake>) -> anyhow::Result<()> {
         };
         tracing::error!(
             reason = chain(&error),
-            "no schedule runs: if the broker refuses it, write its configuration anew with \
+            "schedules are not running: if the broker denies access, regenerate its configuration with \
              `controlplane broker-config`"
         );
         tokio::select! {
@@ -81,7 +81,7 @@ struct Runs(Arc<Intake>);
 #[async_trait]
 impl Handle for Runs {
     async fn handle(&self, host: &Host, wake: Wake, received: Instant) -> Result<(), Trouble> {
-        // The leader is asked, so that nothing is submitted once a schedule is known to be disabled.
+        // Read from the leader, so that nothing is submitted after a schedule has been disabled.
         let schedule: Schedule = confirmed(host.journal.as_ref(), &wake.aggregate).await?;
         let active = schedule.active();
         let Some(definition) = active.filter(|active| active.version == wake.version) else {
@@ -94,7 +94,7 @@ impl Handle for Runs {
         if wake.event.is_some() {
             let last = before(&wake.aggregate, &schedule);
             let first = timing.after(definition.created.created_at);
-            // The event may come again long after. The timer that is armed by then goes on.
+            // The event may be redelivered much later. Keep any timer that is set by then.
             return arm(host, &wake, first, last, true).await;
         }
         let due = run::due(&definition.created, &timing, wake.time, host.now());
@@ -118,10 +118,11 @@ impl Handle for Runs {
     }
 }
 
-/// Arms the timer for the next time.
+/// Sets the timer for the next occurrence.
 ///
-/// In place of a wake-up that was put off, it names the last run that was not left out. So the next time finds
-/// at once whether that is still under way, however many were left out since.
+/// The timer's `wake` field, which normally identifies a postponed event, identifies the last run that was not
+/// skipped. The next occurrence can then check directly whether that run is still active, however many runs were
+/// skipped since.
 async fn arm(
     host: &Host,
     wake: &Wake,
@@ -140,7 +141,7 @@ fn timer(wake: &Wake, due: Timestamp, last: Option<EventId>, stays: bool) -> Tim
     Timer {
         service: Service::Intake,
         aggregate: wake.aggregate.clone(),
-        // Each definition has a timer of its own, so that an earlier one never takes its place.
+        // Each definition has its own timer, so that an earlier definition never overwrites it.
         key: format!("run-{}", wake.version),
         version: wake.version,
         due,
@@ -155,7 +156,7 @@ fn execution(schedule: &AggregateId, definition: &Definition, at: Timestamp) -> 
     run::execution(schedule.workspace(), id, definition.event, at)
 }
 
-/// The last run of the definition that was replaced. It may still be under way.
+/// Returns the last run of the replaced definition, which may still be active.
 fn before(aggregate: &AggregateId, schedule: &Schedule) -> Option<EventId> {
     let replaced = schedule.replaced.as_ref()?;
     let until = match &replaced.disabled {
@@ -166,8 +167,8 @@ fn before(aggregate: &AggregateId, schedule: &Schedule) -> Option<EventId> {
     Some(EventId::of(execution(aggregate, replaced, last).uuid()))
 }
 
-/// Whether a time has its execution. A message that comes again after an outage finds runs that only seem to
-/// be missed.
+/// Checks whether an occurrence has an execution. After an outage, a redelivered message can make runs appear
+/// missed although they were submitted.
 async fn has_run(
     host: &Host,
     schedule: &AggregateId,
@@ -198,7 +199,7 @@ async fn raise(
 }
 
 impl Runs {
-    /// How long a missed run waits before it checks again whether the run before it has ended.
+    /// Returns how long a missed run waits before checking again whether the previous run has finished.
     async fn catch_up_delay(
         &self,
         wake: &Wake,
@@ -214,8 +215,8 @@ impl Runs {
         Ok(run::catch_up_delay(&previous, timing, at, host.now()))
     }
 
-    /// Submits the intent of a time, unless it is submitted already. Returns the run that the next time may
-    /// have to wait for.
+    /// Submits the intent for an occurrence, unless it was already submitted. Returns the run that the next
+    /// occurrence may have to wait for.
     async fn submit(
         &self,
         host: &Host,
@@ -260,7 +261,7 @@ async fn earlier(host: &Host, beside: &AggregateId, id: ExecutionId) -> Result<E
     let aggregate = AggregateId::execution(beside.workspace().clone(), id);
     match confirmed::<Execution>(host.journal.as_ref(), &aggregate).await {
         Ok(state) => Ok(state),
-        // Nothing more is done with it.
+        // An unusable execution makes no further progress, so it does not count as active.
         Err(LoadError::Corrupt { .. } | LoadError::Unreadable { .. }) => {
             Ok(Execution::NeverReceived)
         }
@@ -268,7 +269,7 @@ async fn earlier(host: &Host, beside: &AggregateId, id: ExecutionId) -> Result<E
     }
 }
 
-/// The run of a schedule at one time.
+/// One occurrence of a schedule.
 struct Run<'a> {
     intake: &'a Intake,
     aggregate: &'a AggregateId,
@@ -279,7 +280,7 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Stores the intent. Returns the earlier run that this one was left out for, if there is one.
+    /// Stores the intent. If this run is skipped, returns the earlier run that it overlaps with.
     async fn submit(
         &self,
         history: History<Execution>,
@@ -303,14 +304,14 @@ impl Run<'_> {
         })
     }
 
-    /// The earlier run that is still under way, if this one is left out for it.
+    /// Returns the earlier run that is still active, if the overlap policy skips this run because of it.
     async fn under_way(&self, last: ExecutionId) -> Result<Option<ExecutionId>, Trouble> {
         if self.definition.created.overlap == Overlap::Allow {
             return Ok(None);
         }
         let (mut id, mut state) = (last, self.earlier(last).await?);
         let of = |state: &Execution| state.known()?.intent.schedule.as_ref()?.after;
-        // The last run of a schedule that was replaced may have been left out itself.
+        // The last run of a replaced schedule may itself have been skipped.
         if let Some(after) = of(&state) {
             (id, state) = (after, self.earlier(after).await?);
         }
@@ -321,20 +322,21 @@ impl Run<'_> {
         earlier(&self.intake.host, self.aggregate, id).await
     }
 
-    /// The owner, with the grants that they have now.
+    /// Returns the owner with their current grants.
     fn owner(&self) -> Result<Principal, Problem> {
         let created = &self.definition.created;
         let (workspace, owner) = (self.aggregate.workspace(), &created.by.id);
         let known = self.intake.door.named(workspace, owner).ok_or_else(|| {
-            let detail =
-                format!("its owner `{owner}` has no valid credential in intake's principals file");
+            let detail = format!(
+                "schedule owner `{owner}` has no valid credential in intake's principals file"
+            );
             Problem::new(Code::OwnerUnknown, detail)
         })?;
         if Grant::IntentSubmit.is_held_by(&known.actor) {
             return Ok(known);
         }
         let detail = format!(
-            "its owner `{owner}` does not have the grant `{}` any more",
+            "schedule owner `{owner}` no longer has the `{}` grant",
             Grant::IntentSubmit
         );
         Err(Problem::new(Code::Forbidden, detail))
@@ -373,7 +375,7 @@ impl Run<'_> {
                 run::submit(history.state(), self.id, &submission, now).map_err(Rejected::problem)
             })
             .await?;
-        // Another process may have been first, and have decided otherwise.
+        // Another process may have written first, with a different decision.
         let known = done.history.state().known();
         let occurrence = known.and_then(|known| known.intent.schedule.as_ref());
         Ok(occurrence.and_then(|occurrence| occurrence.after))
