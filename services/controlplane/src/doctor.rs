@@ -1,17 +1,16 @@
-//! `doctor`: looks at a control plane, and says what is well, what is wrong and what to do. It changes
-//! nothing.
+//! `doctor`: checks a control plane, reports problems and suggests fixes. It is read-only.
 //!
-//! Each group first reads, and then judges what it read. Judging is pure.
+//! Each group of checks first collects data and then evaluates it with a pure function.
 //!
-//! * [`setup`], [`finding`]: what is known before, and what is found out
-//! * [`addresses`]: whether the API and the services answer
-//! * [`certificates`]: whether they are trusted, and until when
-//! * [`broker`]: versions, streams, durability; [`disk`]: the room that is left
-//! * [`permissions`]: what the broker's users may do
-//! * [`clocks`]: whether all have the same time
-//! * [`people`]: tokens, and the approvers that policies ask for
-//! * [`workers`]: whether somebody serves the skills
-//! * [`incidents`]: whether any are open
+//! * [`setup`], [`finding`]: the inputs and results of the checks
+//! * [`addresses`]: whether the API and the services respond
+//! * [`certificates`]: trust and expiry
+//! * [`broker`]: versions, streams, durability; [`disk`]: free space
+//! * [`permissions`]: the permissions of broker users
+//! * [`clocks`]: clock skew
+//! * [`people`]: tokens, and the approvers that policies require
+//! * [`workers`]: whether a worker is connected for each skill
+//! * [`incidents`]: open incidents
 
 pub mod addresses;
 pub mod broker;
@@ -40,7 +39,7 @@ use crate::{
     session::Global,
 };
 
-/// The findings about one subject.
+/// The findings of one group of checks.
 #[derive(Debug, Serialize)]
 struct Group {
     about: &'static str,
@@ -53,8 +52,7 @@ struct Report {
     groups: Vec<Group>,
 }
 
-/// Looks at everything. The exit code is 0 if nothing is wrong, 1 if something is, and 3 if nothing
-/// can be reached.
+/// Runs all checks. Exits with 0 if there are no problems, 1 if there are any, and 3 if nothing is reachable.
 pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
     let setup = Setup::of(args, global)?;
     let answers = addresses::ask(&setup).await;
@@ -122,23 +120,23 @@ fn told(screen: Screen, report: &Report) -> String {
         let mut about = *about;
         for finding in findings {
             let mark = match finding.state {
-                State::Well => screen.good("well   "),
-                State::Wrong => screen.alert("WRONG  "),
+                State::Well => screen.good("ok     "),
+                State::Wrong => screen.alert("FAIL   "),
                 State::Unknown => screen.faint("unknown"),
             };
             let topic = screen.bold(&format!("{about:<12}"));
             lines.push(format!("{topic} {mark} {}", plain(&finding.text)));
             if let Some(advice) = &finding.advice {
-                lines.push(format!("{:21}do: {}", "", plain(advice)));
+                lines.push(format!("{:21}fix: {}", "", plain(advice)));
             }
             about = "";
         }
     }
     lines.push(match report.wrong {
-        0 => screen.good("nothing is wrong"),
+        0 => screen.good("no problems found"),
         wrong => screen.alert(&match wrong {
-            1 => "one thing is wrong".to_owned(),
-            wrong => format!("{wrong} things are wrong"),
+            1 => "1 problem found".to_owned(),
+            wrong => format!("{wrong} problems found"),
         }),
     });
     lines.join("\n")

@@ -1,7 +1,7 @@
-//! `evidence checkpoint|get|verify`: lets others check that the log was not changed.
+//! `evidence checkpoint|get|verify`: lets third parties verify that the log has not been altered.
 //!
-//! * [`verify`]: checks what `get` wrote
-//! * [`shown`]: the events of the evidence, and which of them were changed
+//! * [`verify`]: verifies the output of `get`
+//! * [`shown`]: reads the events in the evidence and identifies altered ones
 
 use std::{
     path::{Path, PathBuf},
@@ -33,42 +33,42 @@ mod verify;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Get what the log holds now, signed
+    /// Get a signed checkpoint of the current log
     Checkpoint {
-        /// Check that the log grew out of the one in this file, and put the new one in its place
+        /// Verify that the log extends the checkpoint in this file, then replace it with the new checkpoint
         #[arg(long, value_name = "FILE")]
         keep: Option<PathBuf>,
         #[command(flatten)]
         keys: Keys,
     },
-    /// Get the history of an execution and of all that it was decided on, with proofs
+    /// Export an execution's history and everything its decisions were based on, with proofs
     Get {
-        /// Its id
+        /// Execution ID
         execution: ExecutionId,
-        /// Where it goes; standard output where it is left out
+        /// File to write the evidence to; defaults to standard output
         #[arg(long, value_name = "FILE")]
         output: Option<PathBuf>,
-        /// With the proof that the log grew out of the checkpoint in this file, for who has kept it
+        /// Include a proof that the log extends the checkpoint in this file, for anyone who saved that checkpoint
         #[arg(long, value_name = "FILE")]
         checkpoint: Option<PathBuf>,
         #[command(flatten)]
         keys: Keys,
     },
-    /// Check what `get` gave, and decide everything in it again; needs no control plane
+    /// Verify the output of `get` and replay its decisions; works offline
     Verify(verify::Args),
 }
 
-/// Whose signatures are believed.
+/// The trusted checkpoint keys.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Keys {
-    /// The key of who signs for the log, as he told it: `<name>+<8 digits>+<key>`; may be repeated
-    /// where it was changed [default: the context's, where `up` made it]
+    /// Public key of the log's signer, as `<name>+<8 digits>+<key>`; repeat it if the key was rotated [default: the
+    /// key in a context created by `up`]
     #[arg(long = "key", value_name = "KEY")]
     keys: Vec<Verifier>,
 }
 
 impl Keys {
-    /// The keys that were named, or else the key of one's own control plane.
+    /// Returns the keys given on the command line, or else the context's key.
     fn known(&self, global: &Global) -> Vec<Verifier> {
         if !self.keys.is_empty() {
             return self.keys.clone();
@@ -77,10 +77,10 @@ impl Keys {
         own().into_iter().collect()
     }
 
-    /// Opens a checkpoint that was signed with one of the keys.
+    /// Reads a checkpoint and verifies that one of the keys signed it.
     pub fn open(&self, global: &Global, file: &Path) -> Result<Checkpoint, Failure> {
         let note = crate::ask::input::lines(file)?;
-        // A file with evidence contains a checkpoint.
+        // An evidence file also contains a checkpoint.
         let evidence = serde_json::from_str::<GetOutput>(&note);
         let note = evidence.map_or(note, |evidence| evidence.checkpoint);
         opened(&self.needed(global)?, &note, &file.display().to_string())
@@ -90,8 +90,7 @@ impl Keys {
         let known = self.known(global);
         if known.is_empty() {
             return Err(Failure::Usage(
-                "name the key of who signs for the log with `--key`: who runs the control plane \
-                 tells it"
+                "specify the log's public key with `--key`: you can get it from the control plane's operator"
                     .to_owned(),
             ));
         }
@@ -99,8 +98,8 @@ impl Keys {
     }
 }
 
-/// The public key for checkpoints that are signed with the private key in `file`. The private key
-/// is made if the file does not exist.
+/// Returns the public checkpoint key for the private key in `file`. Generates the private key if the file does not
+/// exist.
 pub fn own_key(file: &Path) -> Result<Verifier, Failure> {
     if !file.exists() {
         signing::make_key(file)?;
@@ -149,8 +148,9 @@ async fn ask(
         let named = plain(&output.verifier);
         let own = output.verifier.parse();
         known.push(own.map_err(|error| Failure::Unsuccessful(format!("`{named}`: {error}")))?);
-        let told =
-            format!("{named}: the control plane's own word; use it with `--key` from now on");
+        let told = format!(
+            "{named}: reported by the control plane itself and not verified; pass it with `--key` from now on"
+        );
         session.screen.aside().note("key", &told);
     }
     let checkpoint = opened(&known, &output.checkpoint, "the checkpoint")?;
@@ -165,7 +165,10 @@ fn opened(known: &[Verifier], note: &str, what: &str) -> Result<Checkpoint, Fail
             Err(error) => refused = Some(error),
         }
     }
-    let why = refused.map_or_else(|| "no key is known".to_owned(), |error| error.to_string());
+    let why = refused.map_or_else(
+        || "no key is available".to_owned(),
+        |error| error.to_string(),
+    );
     Err(Failure::Unsuccessful(format!("{what}: {why}")))
 }
 
@@ -194,11 +197,11 @@ async fn keep_up(global: &Global, file: &Path, keys: &Keys) -> Result<(), Failur
         let (events, file) = (count(size(&now), "event"), file.display());
         match &before {
             None => format!(
-                "{events} at {}, kept in {file}: what the log holds later is checked against it",
+                "{events} at {}, saved to {file}: later checkpoints will be verified against it",
                 now.at
             ),
             Some(before) => format!(
-                "{events} at {}, {} more than at {}, out of which they grew; kept in {file}",
+                "{events} at {}, {} more than at {} and consistent with that checkpoint; saved to {file}",
                 now.at,
                 size(&now).saturating_sub(size(before)),
                 before.at
@@ -208,8 +211,8 @@ async fn keep_up(global: &Global, file: &Path, keys: &Keys) -> Result<(), Failur
     Ok(())
 }
 
-/// Reports a checkpoint that does not follow from the kept one. The kept one stays, and the new one
-/// is written beside it.
+/// Reports a checkpoint that does not extend the saved one. Keeps the saved checkpoint and writes the new one next
+/// to it.
 fn broken(file: &Path, output: &CheckpointOutput, breaks: &[Break]) -> Failure {
     let mut beside = file.as_os_str().to_owned();
     beside.push(".refused");
@@ -220,16 +223,18 @@ fn broken(file: &Path, output: &CheckpointOutput, breaks: &[Break]) -> Failure {
     let (file, beside) = (file.display(), beside.display());
     let contradict = breaks.iter().any(|it| matches!(it, Break::Contradicts(_)));
     let what = if contradict {
-        format!("{file} and {beside} are both signed, and contradict each other: keep them")
+        format!("{file} and {beside} are both signed but contradict each other: keep both files")
     } else {
-        format!("{beside} need not be wrong: ask again, and whoever runs the control plane why")
+        format!(
+            "{beside} is not necessarily wrong: try again, and ask the control plane's operator about the cause"
+        )
     };
     let lines = breaks.iter().map(ToString::to_string);
     let lines: Vec<_> = lines.chain([what]).collect();
     Failure::Unsuccessful(lines.join("\n"))
 }
 
-/// Writes the file whole or not at all: the checkpoint in it may be the only copy.
+/// Writes the file atomically, because it may hold the only copy of a checkpoint.
 fn write(file: &Path, text: &str) -> Result<(), Failure> {
     let written = write_private(file, text.as_bytes());
     Ok(written.with_context(|| format!("cannot write `{}`", file.display()))?)
@@ -255,7 +260,7 @@ async fn get(
     };
     write(&file, &text)?;
     session.screen.line(&format!(
-        "wrote {} to {}: whoever has it checks it with `evidence verify` and the key {}",
+        "wrote {} to {}: verify the file with `evidence verify` and the key {}",
         count(output.entries.len() as u64, "event"),
         file.display(),
         plain(&output.verifier)

@@ -1,5 +1,4 @@
-//! An intent from its text to its end: follows the live feed, votes where the script says so, and
-//! reports what happens.
+//! Runs one demo intent to completion: follows the live feed, casts the scripted votes, and narrates the events.
 
 use contracts::{
     event::EventName,
@@ -23,7 +22,7 @@ use crate::{
     trace, vote,
 };
 
-/// The identities that submit, vote and look on.
+/// The identities that submit, vote and observe.
 pub struct Cast {
     submitter: Api,
     approver: Api,
@@ -56,8 +55,7 @@ pub async fn submit(script: &Script, scene: &Scene, cast: &Cast) -> Result<Execu
     Ok(output.execution_id)
 }
 
-/// Follows an execution until a step waits for a vote. Returns false if the execution ends before
-/// that.
+/// Follows an execution until a step requires approval. Returns false if the execution finishes first.
 pub async fn is_blocked(cast: &Cast, execution: ExecutionId) -> Result<bool, Failure> {
     let mut feed = Feed::of(&cast.admin, execution);
     while let Some(event) = feed.next().await? {
@@ -136,7 +134,7 @@ fn tell_event(screen: Screen, event: &CloudEvent) {
             let verdict = screen.state(&text("verdict"));
             let tier = screen.state(&text("tier"));
             let line =
-                format!("`{step}` again, now that its inputs are known: {verdict}, risk {tier}");
+                format!("`{step}` re-evaluated with its actual inputs: {verdict}, risk {tier}");
             say(screen, "judged", &line);
         }
         Some(EventName::StepBlocked) => {
@@ -163,7 +161,7 @@ fn tell_event(screen: Screen, event: &CloudEvent) {
         }
         Some(EventName::StepFailed) => {
             let doubt = if event.text("outcome") == Some("unknown") {
-                "may have been done; "
+                "outcome unknown; "
             } else {
                 ""
             };
@@ -171,7 +169,7 @@ fn tell_event(screen: Screen, event: &CloudEvent) {
             let why = format!("`{step}`: {doubt}{code} {message}");
             say(screen, "failed", &screen.alert(&why));
         }
-        // Reported elsewhere, or only in the trace.
+        // Other events are reported elsewhere or appear only in the trace.
         Some(_) | None => {}
     }
 }
@@ -196,7 +194,7 @@ fn tell_plan(screen: Screen, event: &CloudEvent) {
             .filter_map(Value::as_str)
             .collect();
         let after = if let Some(undone) = step.get("undoes").and_then(Value::as_str) {
-            format!("  only to undo {}", plain(undone))
+            format!("  compensates {}", plain(undone))
         } else if needs.is_empty() {
             String::new()
         } else {
@@ -249,7 +247,7 @@ fn tell_verdict(screen: Screen, event: &CloudEvent) {
     }
 }
 
-/// Votes as the script says. A step that the script does not know is left waiting, and is an error.
+/// Casts the scripted vote. If the script has no vote for the step, leaves it pending and returns an error.
 async fn vote_on(
     scene: &Scene,
     cast: &Cast,
@@ -261,7 +259,7 @@ async fn vote_on(
     let step = event.text("stepId").unwrap_or_default();
     let Some(planned) = scene.votes.iter().find(|vote| vote.step.as_str() == step) else {
         return Err(Failure::Unsuccessful(format!(
-            "`{step}` waits for a vote that the demonstration does not expect"
+            "`{step}` requires an approval that the demo does not expect"
         )));
     };
     let ballot = vote::find(&cast.approver, execution, Some(&planned.step), position).await?;
@@ -303,7 +301,7 @@ fn tell_end(screen: Screen, record: &ExecutionRecord, entries: &[TraceEntry]) {
         (Some(_) | None, None) | (None, Some(_)) => 0,
     };
     let summary = format!(
-        "{} in {took} ms, each chained to the one before",
+        "{} in {took} ms, linked in a hash chain",
         count(entries.len() as u64, "event")
     );
     say(screen, "trace", &summary);
@@ -314,12 +312,12 @@ fn tell_end(screen: Screen, record: &ExecutionRecord, entries: &[TraceEntry]) {
     screen.line(&screen.faint(&wrapped(&names.join(" → "), 100, "             ")));
 }
 
-/// The width of a column for these names.
+/// Returns the column width needed for these names.
 fn width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
     names.map(str::len).max().unwrap_or_default()
 }
 
-/// Breaks a text at spaces, into lines of about `width`.
+/// Wraps text at spaces into lines of about `width` characters.
 fn wrapped(text: &str, width: usize, indent: &str) -> String {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {

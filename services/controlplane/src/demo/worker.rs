@@ -1,5 +1,4 @@
-//! The worker of the demonstration: a Python program that serves skills over NATS. Its broker user
-//! can do nothing else.
+//! The demo worker: a Python program that serves skills over NATS. Its broker user has no other permissions.
 
 use std::{
     fs,
@@ -24,7 +23,7 @@ use crate::{
     },
 };
 
-/// The text that the worker logs once it serves.
+/// The text that the worker logs when it is ready.
 const READY: &str = "ready: serving";
 
 pub async fn start(
@@ -61,13 +60,13 @@ pub async fn start(
     children.start_other(recipe).ready().await?;
     screen.note(
         "worker",
-        &format!("serves {}", script.entry_points().join(", ")),
+        &format!("serving {}", script.entry_points().join(", ")),
     );
     Ok(())
 }
 
-/// Installs the packages that the worker needs, in a directory of their own. A virtual environment
-/// would be one more thing that a machine with Python may lack.
+/// Installs the worker's packages into a dedicated directory. Avoids a virtual environment, which not every Python
+/// installation supports.
 async fn packages(
     script: &Script,
     directory: &Directory,
@@ -82,12 +81,12 @@ async fn packages(
     if fs::read_to_string(&done).is_ok_and(|installed| installed == digest) {
         return Ok(target);
     }
-    screen.note("worker", "getting its Python packages, at pinned hashes");
+    screen.note("worker", "installing Python packages with pinned hashes");
     if target.exists() {
-        fs::remove_dir_all(&target).context("cannot clear the Python packages")?;
+        fs::remove_dir_all(&target).context("cannot remove the old Python packages")?;
     }
     install(&requirements, &target).await?;
-    fs::write(&done, digest).context("cannot note that the packages are there")?;
+    fs::write(&done, digest).context("cannot record that the Python packages are installed")?;
     Ok(target)
 }
 
@@ -106,12 +105,12 @@ async fn install(requirements: &Path, target: &Path) -> Result<(), Failure> {
         .arg("--requirement")
         .arg(requirements)
         .stdin(Stdio::null())
-        // More tries cost seconds, and without a network they end the same.
+        // More retries add seconds and do not help when there is no network.
         .env("PIP_RETRIES", "1")
         .kill_on_drop(true);
     die_with_parent(&mut command);
     let output = command.output().await.map_err(|error| {
-        Failure::Unsuccessful(format!("python3 cannot be run ({error}): install Python 3"))
+        Failure::Unsuccessful(format!("cannot run python3 ({error}): install Python 3"))
     })?;
     if output.status.success() {
         return Ok(());
@@ -120,10 +119,10 @@ async fn install(requirements: &Path, target: &Path) -> Result<(), Failure> {
     let advice = if said.contains("No module named pip") {
         "install pip (Debian: apt-get install python3-pip)"
     } else {
-        "is the Python package index reachable?"
+        "check that the Python package index is reachable"
     };
     Err(Failure::Unsuccessful(format!(
-        "the worker's Python packages cannot be installed: {advice}\n{}",
+        "cannot install the worker's Python packages: {advice}\n{}",
         said.trim()
     )))
 }

@@ -1,4 +1,4 @@
-//! The API and the services: whether they answer.
+//! Checks that the API and the services respond.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -13,13 +13,13 @@ use serde_json::Value;
 use super::{finding::Finding, setup::Setup};
 use crate::api;
 
-/// The longest wait for an answer. A service tells within a second whether it is ready.
+/// The probe timeout. A service reports its readiness within a second.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
-/// An address, and what it answered.
+/// A probed address and its response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Probe {
-    /// The name of the service that should answer, for people.
+    /// The display name of the service expected at this address.
     pub who: String,
     pub url: String,
     pub answer: Reply,
@@ -29,14 +29,14 @@ pub struct Probe {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
     Ready,
-    /// The reasons why a service cannot work.
+    /// The reasons why the service is not ready.
     NotReady(Vec<String>),
-    /// The answer does not come from a control plane.
+    /// The response is not from a control plane.
     Strange(u16),
     Silent(String),
 }
 
-/// The time in an answer, and this machine's time before the question and after the answer.
+/// The server's time from a response, and the local times before the request and after the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Clock {
     pub theirs: Timestamp,
@@ -55,7 +55,7 @@ pub async fn ask(setup: &Setup) -> Vec<Probe> {
     if let Some(context) = &setup.context {
         places.push(("the API".to_owned(), context.url.clone(), "/v1/me"));
         let queries = context.queries_url.iter();
-        places.extend(queries.map(|url| ("the API for queries".to_owned(), url.clone(), "/v1/me")));
+        places.extend(queries.map(|url| ("the query API".to_owned(), url.clone(), "/v1/me")));
     }
     let services = setup.services.iter();
     places.extend(services.map(|(who, url)| (who.clone(), url.clone(), "/readyz")));
@@ -102,7 +102,8 @@ async fn one(client: &reqwest::Client, url: &str) -> (Reply, Option<Clock>) {
     let is_refused = kind.is_some_and(|kind| kind == MEDIA_TYPE) && status.is_client_error();
     let answer = match status {
         StatusCode::OK => Reply::Ready,
-        // The API refuses in a form of its own: without a token, or where it takes commands only.
+        // A rejection in the API's own error format shows that it is up. It rejects the probe because there is no
+        // token, or because this address accepts only commands.
         _ if is_refused => Reply::Ready,
         StatusCode::SERVICE_UNAVAILABLE => {
             Reply::NotReady(reasons(&response.json().await.unwrap_or_default()))
@@ -130,22 +131,24 @@ pub fn judge(answers: &[Probe]) -> Vec<Finding> {
         |Probe {
              who, url, answer, ..
          }| match answer {
-            Reply::Ready => Finding::well(format!("{who} answers at {url}")),
+            Reply::Ready => Finding::well(format!("{who} is responding at {url}")),
             Reply::NotReady(reasons) if reasons.is_empty() => Finding::wrong(
-                format!("{who} at {url} is not ready, and does not say why"),
-                "look at its log",
+                format!("{who} at {url} is not ready and reports no reason"),
+                "check its log",
             ),
             Reply::NotReady(reasons) => Finding::wrong(
                 format!("{who} at {url} is not ready: {}", reasons.join("; ")),
-                "see what is said here about the broker; its log says more",
+                "see the broker checks in this report, and the service's log for details",
             ),
             Reply::Strange(status) => Finding::wrong(
-                format!("{who} should be at {url}, and something else answers there ({status})"),
-                "correct the address, or what forwards to it",
+                format!(
+                    "expected {who} at {url}, but a different server responded (status {status})"
+                ),
+                "correct the address or the proxy configuration",
             ),
             Reply::Silent(cause) => Finding::wrong(
-                format!("{who} does not answer at {url}: {cause}"),
-                "start it, or open the way to it; its log says why it ended",
+                format!("{who} is not responding at {url}: {cause}"),
+                "start it or check network access; if it exited, its log shows why",
             ),
         },
     );

@@ -1,4 +1,4 @@
-//! The certificates that API, services and broker show: whether they are trusted, and until when.
+//! Checks the trust and expiry of the certificates presented by the API, the services and the broker.
 
 use std::{
     fs, io,
@@ -30,15 +30,15 @@ use tokio_rustls::TlsConnector;
 
 use super::{finding::Finding, setup::Setup};
 
-/// The longest time until a server shows its certificate.
+/// How long to wait for a server to present its certificate.
 const SHOWN_WITHIN: Duration = Duration::from_secs(3);
 
-/// A certificate that expires sooner has to be renewed now. Automatic renewals happen earlier.
+/// Certificates with fewer days left must be renewed now. Automatic renewal happens earlier than this.
 const LEFT_DAYS_MIN: u64 = 14;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// The certificate that a server showed.
+/// The certificate that a server presented.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shown {
     pub url: String,
@@ -78,18 +78,22 @@ pub async fn look(setup: &Setup) -> Vec<Finding> {
                 System.now(),
             )),
             Ok(Err(error)) => {
-                findings.push(Finding::unknown(format!("{url} shows none: {error:#}")));
+                findings.push(Finding::unknown(format!(
+                    "cannot get the certificate of {url}: {error:#}"
+                )));
             }
-            Err(_) => findings.push(Finding::unknown(format!("{url} shows none in time"))),
+            Err(_) => findings.push(Finding::unknown(format!(
+                "timed out getting the certificate of {url}"
+            ))),
         }
     }
     findings
 }
 
-/// Shakes hands with a server, and says what its certificate is worth.
+/// Performs a TLS handshake and returns the result of verifying the server's certificate.
 async fn shown(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certificate> {
     let parsed = Url::parse(url)?;
-    let host = parsed.host_str().context("it names no host")?;
+    let host = parsed.host_str().context("the URL has no host")?;
     let host = host
         .trim_start_matches('[')
         .trim_end_matches(']')
@@ -113,12 +117,12 @@ async fn shown(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certific
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .dangerous()
-        // The verifier trusts nothing that the usual one does not trust.
+        // This verifier trusts only what the standard verifier trusts.
         .with_custom_certificate_verifier(verifier)
         .with_no_client_auth();
     let mut stream = BufReader::new(TcpStream::connect((host.as_str(), port)).await?);
     if is_broker {
-        // The broker greets in the open, and encrypts what follows.
+        // The broker sends its greeting in plaintext before the TLS handshake.
         stream.read_line(&mut String::new()).await?;
     }
     let connector = TlsConnector::from(Arc::new(config));
@@ -128,11 +132,11 @@ async fn shown(url: &str, authorities: Option<&Path>) -> anyhow::Result<Certific
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .take();
-    // A server may end the handshake after it has shown its certificate, for want of the client's.
+    // A server that requires a client certificate may abort the handshake after presenting its own.
     match (seen, shaken) {
         (Some(certificate), _) => Ok(certificate),
         (None, Err(error)) => Err(error.into()),
-        (None, Ok(_)) => Err(io::Error::other("no certificate was shown").into()),
+        (None, Ok(_)) => Err(io::Error::other("the server presented no certificate").into()),
     }
 }
 
@@ -149,7 +153,7 @@ fn roots(file: Option<&Path>) -> anyhow::Result<RootCertStore> {
     Ok(roots)
 }
 
-/// The usual verifier, which is also asked how long the certificate is good.
+/// Wraps the standard verifier and also uses it to find the certificate's expiry time.
 #[derive(Debug)]
 struct Watching {
     judge: Arc<WebPkiServerVerifier>,
@@ -165,7 +169,7 @@ impl ServerCertVerifier for Watching {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        /// No certificate is good for so long.
+        /// Longer than the lifetime of any certificate.
         const FAR_AHEAD: Duration = Duration::from_hours(10_000 * 365 * 24);
         let at = |time| {
             let judge = &self.judge;
@@ -217,14 +221,15 @@ impl ServerCertVerifier for Watching {
 pub fn judge(Shown { url, certificate }: &Shown, now: Timestamp) -> Finding {
     match certificate {
         Certificate::Refused(why) => Finding::wrong(
-            format!("that of {url} is refused: {why}"),
-            "renew it, or name who vouches for it: `caFile` of the context, or `--nats-ca`",
+            format!("the certificate of {url} is not trusted: {why}"),
+            "renew it, or specify its CA with the context's `caFile` or `--nats-ca`",
         ),
         Certificate::Trusted(until) => {
             let days = until.since_ms(now) / DAY_MS;
-            let text = format!("that of {url} is good until {until}, {days} days from now");
+            let text =
+                format!("the certificate of {url} is valid until {until}, {days} days from now");
             if days < LEFT_DAYS_MIN {
-                let advice = "renew it now; a service reads its file again when it changes";
+                let advice = "renew it now; services reload the file when it changes";
                 Finding::wrong(text, advice)
             } else {
                 Finding::well(text)

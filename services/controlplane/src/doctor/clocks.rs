@@ -1,5 +1,5 @@
-//! The clocks of the services and the broker: whether they agree with this machine's. Votes and
-//! tokens expire by the services' clocks, and timers fire by the broker's.
+//! Checks the clocks of the services and the broker against the local clock. Votes and tokens expire by the
+//! services' clocks, and timers fire by the broker's.
 
 use super::{
     addresses::{Clock, Probe},
@@ -7,18 +7,18 @@ use super::{
     finding::Finding,
 };
 
-/// The largest tolerated difference between two clocks. Synchronised ones differ by milliseconds.
+/// The maximum tolerated clock skew. Synchronized clocks differ by milliseconds.
 const APART_MS_MAX: u64 = 2_000;
 
-/// HTTP tells whole seconds.
+/// The HTTP `Date` header has a resolution of one second.
 const HTTP_STEP_MS: u64 = 1_000;
 
-/// A clock that was compared with this machine's.
+/// A remote clock reading to compare with the local clock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Read {
     pub whose: String,
     pub clock: Clock,
-    /// The steps in which the clock was told.
+    /// The resolution of the reading.
     pub step_ms: u64,
 }
 
@@ -40,14 +40,15 @@ pub fn read(answers: &[Probe], broker: &Broker) -> Vec<Read> {
     of_services.chain(of_broker).collect()
 }
 
-/// The milliseconds by which a clock is certainly ahead of this machine's (or behind, if negative).
+/// Returns the minimum number of milliseconds by which a clock is ahead of the local clock (negative if it is
+/// behind).
 fn ahead_ms(read: &Read) -> i64 {
     let Clock {
         theirs,
         asked,
         answered,
     } = read.clock;
-    // The other side read its clock between question and answer, and told its last full step.
+    // The remote clock was read between the request and the response, and rounded down to its resolution.
     let too_late = theirs.since_ms(answered);
     let too_early = asked.since_ms(theirs).saturating_sub(read.step_ms);
     i64::try_from(too_late).unwrap_or(i64::MAX) - i64::try_from(too_early).unwrap_or(i64::MAX)
@@ -63,13 +64,13 @@ pub fn judge(clocks: &[Read]) -> Vec<Finding> {
             let seconds = ahead.unsigned_abs() / 1000;
             Finding::wrong(
                 format!("the clock of {whose} is {seconds} s {side} this machine's"),
-                "have both machines keep their time by NTP, for example with chrony",
+                "synchronize both machines with NTP, for example using chrony",
             )
         })
         .collect();
     match (clocks.is_empty(), apart.is_empty()) {
-        (true, _) => vec![Finding::unknown("nobody told the time")],
-        (false, true) => vec![Finding::well("all tell the time of this machine")],
+        (true, _) => vec![Finding::unknown("no server reported its time")],
+        (false, true) => vec![Finding::well("all clocks agree with this machine's")],
         (false, false) => apart,
     }
 }

@@ -1,14 +1,13 @@
-//! The room that is left: in the broker's stores, and on the disk of a control plane on this machine.
+//! Checks free space in the broker's stores and on the disk of a local control plane.
 
 use std::path::Path;
 
 use super::{broker::Broker, finding::Finding, setup::Setup};
 
-/// A store or disk that is fuller than this has to be given room soon. Appends are refused when it is
-/// full.
+/// Usage above this percentage is reported as a problem. Appends are rejected once a store or disk is full.
 const FULL_PERCENT_MAX: u64 = 90;
 
-/// Something that can be full.
+/// The usage and capacity of a store or disk.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Room {
     pub what: String,
@@ -24,7 +23,7 @@ pub fn look(setup: &Setup, broker: &Broker) -> Vec<Finding> {
     let mut rooms: Vec<Room> = limited
         .map(|(name, it)| Room {
             what: if is_alone {
-                "the store of nats-server".to_owned()
+                "the nats-server store".to_owned()
             } else {
                 format!("the store of nats-server `{name}`")
             },
@@ -48,16 +47,18 @@ fn disk_of(directory: &Path) -> Option<Room> {
 
 pub fn judge(rooms: &[Room]) -> Vec<Finding> {
     if rooms.is_empty() {
-        return vec![Finding::unknown("nobody says how much room is left")];
+        return vec![Finding::unknown(
+            "no information about free space is available",
+        )];
     }
     let judged = rooms.iter().map(|Room { what, used, all }| {
         let percent = used.saturating_mul(100) / (*all).max(1);
         let text = format!(
-            "{what} is {percent} % full, and has room for {}",
+            "{what} is {percent}% full, with {} free",
             size(all - used.min(all))
         );
         if percent > FULL_PERCENT_MAX {
-            let advice = "give it more room before the broker refuses events";
+            let advice = "add space before the broker starts rejecting events";
             Finding::wrong(text, advice)
         } else {
             Finding::well(text)

@@ -1,13 +1,13 @@
-//! The findings of `doctor`, with advice.
+//! The findings of `doctor` and their suggested fixes.
 
 use serde::Serialize;
 
-/// A finding about one thing.
+/// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
     pub state: State,
     pub text: String,
-    /// The advice on what to do about a fault, unless `text` says it.
+    /// The suggested fix, unless `text` already includes it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub advice: Option<String>,
 }
@@ -17,7 +17,7 @@ pub struct Finding {
 pub enum State {
     Well,
     Wrong,
-    /// The state cannot be told from here.
+    /// The state cannot be determined from this machine.
     Unknown,
 }
 
@@ -38,7 +38,7 @@ impl Finding {
         }
     }
 
-    /// Something wrong whose text says what to do.
+    /// Returns a problem whose text already includes the fix.
     pub fn fault(text: impl Into<String>) -> Self {
         Self {
             state: State::Wrong,

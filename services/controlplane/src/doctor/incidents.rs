@@ -9,7 +9,8 @@ use contracts::{
 use super::{finding::Finding, setup::Setup};
 use crate::api::{Api, Over};
 
-/// Reports nothing if the incidents cannot be listed, which the findings on addresses explain.
+/// Checks for open incidents. Returns `None` if they cannot be listed, because the address checks report that
+/// failure.
 pub async fn check(setup: &Setup) -> Option<Finding> {
     let context = setup.context.as_ref()?;
     let api = Api::of(context, context.asking(None, "admin").ok()?, Over::Http).ok()?;

@@ -1,5 +1,4 @@
-//! The people: whether the tokens of the context are good, whether a policy is active, and whether the
-//! approvers exist that it asks for.
+//! Checks that the context's tokens are valid, that a policy is active, and that the approvers it requires exist.
 
 use edge::principals::Document;
 use journal::permissions::OPERATOR;
@@ -7,12 +6,12 @@ use journal::permissions::OPERATOR;
 use super::{broker::Broker, finding::Finding, setup::Setup};
 use crate::{api::Api, failure::Failure, up::bootstrap, user::missing::in_file};
 
-/// Everything that is known about the people.
+/// The data collected for these checks.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct People {
-    /// The file of principals, if it is known here, and how many it has.
+    /// The path of the principals file and its number of principals, if the file is available.
     pub file: Option<(String, usize)>,
-    /// The identities of the context, with the reason why a token is refused.
+    /// The context's identities, each with the rejection reason if its token was rejected.
     pub identities: Vec<(String, Option<String>)>,
     pub policy: Option<Policy>,
 }
@@ -20,8 +19,8 @@ pub struct People {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Policy {
     Missing,
-    /// The active policy, and a warning for each of its rules that nobody can vote for.
-    /// The warnings are absent if the file of principals is not known.
+    /// A policy is active. `unvoted` has a warning for each rule that has no eligible approvers, or is `None` if
+    /// the principals file is not available.
     Active {
         unvoted: Option<Vec<String>>,
     },
@@ -45,7 +44,7 @@ pub async fn look(setup: &Setup, broker: &Broker, typed: &str) -> Result<Vec<Fin
             Err(Failure::Refused(refusal)) => {
                 people.identities.push((name.clone(), Some(refusal.detail)));
             }
-            // The finding about the address says this already.
+            // The address checks already report this.
             Err(_) => {}
         }
     }
@@ -68,9 +67,8 @@ pub fn judge(people: &People) -> Vec<Finding> {
     let mut findings = Vec::new();
     if let Some((file, 0)) = &people.file {
         findings.push(Finding::wrong(
-            format!("`{file}` names nobody, so only an identity provider can let callers in"),
-            "add people with `controlplane user add`, or name the file that intake reads with \
-             `--principals`",
+            format!("`{file}` has no principals, so callers can authenticate only through an identity provider"),
+            "add users with `controlplane user add`, or specify the file that intake reads with `--principals`",
         ));
     }
     let (refused, good): (Vec<_>, Vec<_>) = people
@@ -80,15 +78,15 @@ pub fn judge(people: &People) -> Vec<Finding> {
     if !good.is_empty() {
         let names: Vec<_> = good.iter().map(|(name, _)| format!("`{name}`")).collect();
         findings.push(Finding::well(format!(
-            "the tokens of {} are good",
+            "the tokens of {} are valid",
             names.join(", ")
         )));
     }
     findings.extend(refused.iter().map(|(name, why)| {
         let why = why.as_deref().unwrap_or_default();
         Finding::wrong(
-            format!("the token of `{name}` is refused: {why}"),
-            "make a new one with `controlplane user rotate`, and log in with it",
+            format!("the token of `{name}` was rejected: {why}"),
+            "create a new token with `controlplane user rotate` and log in with it",
         )
     }));
     match &people.policy {
@@ -98,14 +96,13 @@ pub fn judge(people: &People) -> Vec<Finding> {
             "activate one with `controlplane policy activate`",
         )),
         Some(Policy::Active { unvoted: None }) => findings.push(Finding::unknown(
-            "a policy is active; whether its approvers exist is known where the principals are: name \
-             their file with `--principals`",
+            "a policy is active; to check that its approvers exist, specify the principals file with `--principals`",
         )),
         Some(Policy::Active {
             unvoted: Some(unvoted),
         }) if unvoted.is_empty() => {
             findings.push(Finding::well(
-                "the approvers exist that the active policy asks for",
+                "all approvers required by the active policy exist",
             ));
         }
         Some(Policy::Active {

@@ -1,4 +1,4 @@
-//! The permissions of the broker's users, compared with what this version needs.
+//! Compares the permissions of broker users with those that this version requires.
 
 use contracts::ids::WorkspaceId;
 use edge::principals::Document;
@@ -14,7 +14,7 @@ use crate::{
     install::{Known, allowed},
 };
 
-/// A broker user, what it needs, and what the broker says of it.
+/// A broker user, with its required permissions and those that the broker reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct User {
     pub name: String,
@@ -25,9 +25,9 @@ pub struct User {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KnownRights {
     May(Permissions),
-    /// The user may not even ask what it may do.
+    /// The user is not allowed to query its own permissions.
     Nothing,
-    /// The broker does not let the user in.
+    /// The broker rejected the user.
     Refused(String),
 }
 
@@ -40,7 +40,7 @@ pub async fn look(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failur
     let known = Known {
         streams: seen.streams,
         principals: &principals.unwrap_or_default(),
-        // The workspace decides which skills the worker serves, and none is asked for here.
+        // The workspace only determines which skills the worker serves, and this check covers none.
         workspace: &WorkspaceId::global(),
         serves: &[],
         events_reader: None,
@@ -68,18 +68,18 @@ pub async fn look(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failur
 }
 
 pub fn judge(users: &[User]) -> Vec<Finding> {
-    const ANEW: &str = "write the broker's configuration anew with `controlplane broker-config`, and have \
-                        the broker load it; `controlplane up` does so when it starts";
+    const ANEW: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
+     `controlplane up` does this on startup";
     let faults: Vec<Finding> = users
         .iter()
         .filter_map(|User { name, needs, told }| match told {
             KnownRights::Refused(cause) => Some(Finding::wrong(
-                format!("the broker does not let in `{name}`: {cause}"),
-                "give the broker the password that is kept here, or name where the right one is with \
-                 `--nats-passwords`",
+                format!("the broker rejected the user `{name}`: {cause}"),
+                "configure the broker with the locally stored password, or specify the correct password \
+                 directory with `--nats-passwords`",
             )),
             KnownRights::Nothing => Some(Finding::wrong(
-                format!("the rights of `{name}` date from another version"),
+                format!("the permissions of `{name}` are from a different version"),
                 ANEW,
             )),
             KnownRights::May(may) => fault(needs, may).map(|fault| {
@@ -89,18 +89,16 @@ pub fn judge(users: &[User]) -> Vec<Finding> {
         .collect();
     match (users.len(), faults.is_empty()) {
         (0, _) => vec![Finding::unknown(
-            "the passwords of the broker's users are not kept here: name where they are with \
-             `--nats-passwords`",
+            "the broker users' passwords are not available: specify their directory with `--nats-passwords`",
         )],
         (number, true) => vec![Finding::well(format!(
-            "{number} of the broker's users are known here, and may do what they have to"
+            "checked {number} of the broker's users, and all have the required permissions"
         ))],
         (_, false) => faults,
     }
 }
 
-/// Describes a permission that a user lacks, or one that it should not have. Returns `None` if
-/// there is neither.
+/// Describes a missing or excessive permission. Returns `None` if there is neither.
 fn fault(needs: &Permissions, may: &Permissions) -> Option<String> {
     let lacks = |what: &str, needs: &[String], may: &[String]| {
         let lacking: Vec<&String> = needs
@@ -110,13 +108,14 @@ fn fault(needs: &Permissions, may: &Permissions) -> Option<String> {
         let first = lacking.first()?;
         let others = match lacking.len() - 1 {
             0 => String::new(),
-            more => format!(", nor to {more} more"),
+            more => format!(" and {more} more"),
         };
-        Some(format!("may not {what} `{first}`{others}"))
+        Some(format!("lacks permission to {what} `{first}`{others}"))
     };
     if may.publish.iter().any(|subject| subject == ">") && may.never_publish.is_empty() {
         return Some(
-            "may publish everything, so events may have other writers than they should".to_owned(),
+            "can publish to every subject, so it could write events that belong to other services"
+                .to_owned(),
         );
     }
     lacks("publish to", &needs.publish, &may.publish)
@@ -125,12 +124,12 @@ fn fault(needs: &Permissions, may: &Permissions) -> Option<String> {
             let forbidden = |subject: &&String| !may.never_publish.contains(subject);
             let open = needs.never_publish.iter().find(forbidden)?;
             Some(format!(
-                "may publish to `{open}`, which belongs to another service"
+                "can publish to `{open}`, which belongs to another service"
             ))
         })
 }
 
-/// True if a subject with wildcards has all the subjects that the other one has.
+/// Returns true if the pattern `wide` matches every subject that `narrow` matches.
 fn covers(wide: &str, narrow: &str) -> bool {
     let mut narrow = narrow.split('.');
     for wide in wide.split('.') {

@@ -1,4 +1,4 @@
-//! Everything that is known about a control plane before it is looked at.
+//! The options of `doctor` and what is known about the control plane before the checks run.
 
 use std::{
     fs,
@@ -18,11 +18,11 @@ use crate::{
 pub struct Args {
     #[command(flatten)]
     broker: Named,
-    /// The principals, as intake and projector read them [default: those beside the context]
+    /// Principals file that intake and the projector read [default: the one next to the context file]
     #[arg(long, value_name = "FILE")]
     principals: Option<PathBuf>,
-    /// Where a service answers, such as `http://10.0.0.5:8080`; may be repeated [default: the five
-    /// that `up` runs]
+    /// URL of a service to check, such as `http://10.0.0.5:8080`; may be repeated [default: the five services that
+    /// `up` runs]
     #[arg(long = "service", value_name = "URL")]
     services: Vec<String>,
 }
@@ -30,9 +30,9 @@ pub struct Args {
 pub struct Setup {
     pub context: Option<Context>,
     pub principals: Option<PathBuf>,
-    /// The addresses of the services, each with a name for people.
+    /// The display name and address of each service.
     pub services: Vec<(String, String)>,
-    /// The directory where the control plane keeps its files, if that is on this machine.
+    /// The control plane's data directory, if it is on this machine.
     pub directory: Option<PathBuf>,
     pub broker: Known,
 }
@@ -61,8 +61,8 @@ impl Setup {
         })
     }
 
-    /// The authorities that vouch for the API and the services: those of the context, or without a
-    /// context those of the broker. `None` stands for the authorities of this machine.
+    /// Returns the CA file for the API and the services: the context's, or the broker's if there is no context.
+    /// `None` means the system's trusted CAs.
     pub fn authorities(&self) -> Option<&Path> {
         let named = match &self.context {
             Some(context) => &context.ca_file,
@@ -72,7 +72,7 @@ impl Setup {
     }
 }
 
-/// The addresses of the services that `up` runs, from the file that it writes for Prometheus.
+/// Reads the addresses of the services that `up` runs from the Prometheus targets file that it writes.
 pub fn targets(file: &Path) -> Vec<(String, String)> {
     #[derive(Deserialize)]
     struct Group {

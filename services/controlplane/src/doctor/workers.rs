@@ -1,4 +1,4 @@
-//! The workers: whether they serve the skills that are installed.
+//! Checks that a worker is connected for each installed skill.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use contracts::{
 use super::{finding::Finding, setup::Setup};
 use crate::api::{Api, Over};
 
-/// The skills, and whether a worker serves each. `None` where the broker does not tell.
+/// Whether a worker is connected for each skill. `None` if the broker does not report it.
 pub type Skills = BTreeMap<String, Option<bool>>;
 
 pub async fn look(setup: &Setup) -> Vec<Finding> {
@@ -32,7 +32,7 @@ pub async fn look(setup: &Setup) -> Vec<Finding> {
         at_least: None,
     };
     loop {
-        // The finding about the address says what is wrong with it.
+        // The address checks already report this failure.
         let Ok(page) = api
             .ask::<ListOutput>(OperationName::ActionList, &input)
             .await
@@ -59,19 +59,19 @@ pub fn judge(skills: &Skills) -> Vec<Finding> {
     let (served, unserved, untold) = (of(Some(true)), of(Some(false)), of(None));
     if !served.is_empty() {
         findings.push(Finding::well(format!(
-            "somebody serves {}",
+            "a worker is connected for {}",
             served.join(", ")
         )));
     }
     if !unserved.is_empty() {
         findings.push(Finding::wrong(
-            format!("nobody serves {}", unserved.join(", ")),
-            "start the worker; if it runs, its log says whether the broker lets it in",
+            format!("no worker is connected for {}", unserved.join(", ")),
+            "start the worker; if it is running, check its log for broker authentication errors",
         ));
     }
     if !untold.is_empty() {
         findings.push(Finding::unknown(format!(
-            "the broker does not tell whether somebody serves {}",
+            "the broker does not report whether a worker is connected for {}",
             untold.join(", ")
         )));
     }

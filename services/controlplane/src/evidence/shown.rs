@@ -1,4 +1,4 @@
-//! Evidence as `evidence get` wrote it, and how it differs from what was signed.
+//! Reads the output of `evidence get` and reports how it differs from what was signed.
 
 use std::path::Path;
 
@@ -22,29 +22,29 @@ use replay::{
 
 use crate::failure::Failure;
 
-/// An event of the evidence.
+/// An event in the evidence.
 pub struct Evident {
     pub entry: Entry,
     pub hash: Digest,
-    /// The proof that the event is in the log.
+    /// The inclusion proof of the event.
     pub proof: Vec<Digest>,
 }
 
-/// Reads the evidence from a file, whatever encoding and line endings it was saved with.
+/// Reads an evidence file, regardless of its encoding and line endings.
 pub fn read(path: &Path) -> Result<GetOutput, Failure> {
     let text = crate::ask::input::lines(path)?;
     serde_json::from_str(&text).map_err(|error| {
         let (file, is_cut) = (path.display(), error.is_eof());
         let why = if is_cut {
-            "it was cut off".to_owned()
+            "the file is truncated".to_owned()
         } else {
-            format!("it is not what `evidence get` gives: {error}")
+            format!("not valid `evidence get` output: {error}")
         };
         Failure::Usage(format!("`{file}`: {why}"))
     })
 }
 
-/// The events of the evidence, as entries of the log.
+/// Converts the events in the evidence to log entries.
 pub fn events(entries: Vec<Proved>) -> Result<Vec<Evident>, Failure> {
     let entries = entries.into_iter().enumerate().map(|(index, proved)| {
         evident(proved).map_err(|error| Failure::Usage(format!("`/entries/{index}`: {error}")))
@@ -97,7 +97,7 @@ impl Evident {
         }
     }
 
-    /// The sort key of an event. The catalogue comes first, because decisions rest on it.
+    /// Returns the event's sort key. Catalog events come first because decisions depend on them.
     fn order(&self) -> (Option<StreamId>, u64) {
         match self.entry.position {
             Position {
@@ -109,8 +109,8 @@ impl Evident {
     }
 }
 
-/// Checks that these are exactly the events that were signed, in their order. The signature covers
-/// the whole set. The error names each difference on a line of its own.
+/// Checks that these are exactly the signed events, in order. The signature covers the whole set. The error lists
+/// one difference per line.
 pub fn are_all(
     checkpoint: &Checkpoint,
     workspace: &WorkspaceId,
@@ -121,8 +121,8 @@ pub fn are_all(
     let shown = Shown::new(workspace.clone(), execution, &hashes);
     if checkpoint.shown.as_ref() != Some(&shown) {
         let mut lines = vec![
-            "these are not the events that were signed for as the evidence of this execution: some \
-             were changed, left out, put in or put elsewhere"
+            "the events do not match the signed evidence for this execution: some were modified, removed, \
+             inserted or reordered"
                 .to_owned(),
         ];
         lines.extend(otherwise(checkpoint, &shown, entries));
@@ -130,13 +130,13 @@ pub fn are_all(
     }
     let is_moved = |pair: &&[Evident]| matches!(pair, [one, other] if one.order() >= other.order());
     let mut moved = entries.windows(2).filter(is_moved).flatten();
-    // The events are the right ones, so their proofs show which of them is in the wrong place.
+    // The set of events is correct, so the proofs identify which one is out of place.
     if let Some(first) = moved.next() {
         let is_wrong = |it: &&Evident| !it.is_in(checkpoint);
         let wrong = entries.iter().find(is_wrong).unwrap_or(first);
         let place = wrong.place();
         return Err(Failure::Unsuccessful(format!(
-            "{place}: its `stream` or `sequence` was changed: its events are not in the order of the log"
+            "{place}: its `stream` or `sequence` was modified: the events are not in log order"
         )));
     }
     Ok(())
@@ -145,14 +145,14 @@ pub fn are_all(
 /// Lists the differences from what was signed, as far as they can be determined.
 fn otherwise(checkpoint: &Checkpoint, found: &Shown, entries: &[Evident]) -> Vec<String> {
     let Some(signed) = &checkpoint.shown else {
-        return vec!["its checkpoint is not one that was signed for evidence".to_owned()];
+        return vec!["the checkpoint was not signed as part of any evidence".to_owned()];
     };
     let mut lines = Vec::new();
     let (workspace, execution) = (&signed.workspace, signed.execution);
     if (workspace, execution) != (&found.workspace, found.execution) {
         lines.push(format!(
-            "`workspaceId` or `executionId` was changed: it is signed for {execution} of workspace \
-             `{workspace}`"
+            "`workspaceId` or `executionId` was modified: the evidence is signed for {execution} in \
+             workspace `{workspace}`"
         ));
     }
     let changed = entries.iter().filter(|evident| !evident.is_in(checkpoint));
@@ -160,16 +160,17 @@ fn otherwise(checkpoint: &Checkpoint, found: &Shown, entries: &[Evident]) -> Vec
     lines.extend(
         changed
             .iter()
-            .map(|place| format!("{place}: it was changed, or put in")),
+            .map(|place| format!("{place}: the event was modified or inserted")),
     );
     let pairs = entries.windows(2);
     lines.extend(pairs.filter_map(|pair| match pair {
         [one, other] if one.order() == other.order() => {
-            Some(format!("{}: it stands there twice", other.place()))
+            Some(format!("{}: the event appears twice", other.place()))
         }
-        [one, other] if one.order() > other.order() && changed.is_empty() => {
-            Some(format!("{}: it stands after a later one", other.place()))
-        }
+        [one, other] if one.order() > other.order() && changed.is_empty() => Some(format!(
+            "{}: the event appears after a later event",
+            other.place()
+        )),
         _ => None,
     }));
     if changed.is_empty() {
@@ -178,13 +179,13 @@ fn otherwise(checkpoint: &Checkpoint, found: &Shown, entries: &[Evident]) -> Vec
     if found.events != signed.events {
         let (found, signed) = (found.events, signed.events);
         lines.push(format!(
-            "it holds {found} events, and {signed} were signed for"
+            "the evidence contains {found} events, but {signed} were signed"
         ));
     }
     lines
 }
 
-/// Lists the versions that are missing between others of the same history.
+/// Lists the gaps in each aggregate's version sequence.
 fn missing(entries: &[Evident]) -> Vec<String> {
     let mut reached: Vec<(AggregateId, u64)> = Vec::new();
     let mut lines = Vec::new();
@@ -197,9 +198,7 @@ fn missing(entries: &[Evident]) -> Vec<String> {
         let due = before.as_ref().map_or(1, |(_, version)| version + 1);
         if version > due {
             let last = version - 1;
-            lines.push(format!(
-                "{aggregate}: versions {due} to {last} are not there"
-            ));
+            lines.push(format!("{aggregate}: versions {due} to {last} are missing"));
         }
         match before {
             Some((_, reached)) => *reached = version,
@@ -209,7 +208,8 @@ fn missing(entries: &[Evident]) -> Vec<String> {
     lines
 }
 
-/// True for the execution, its incidents, and the catalogue that it was decided on.
+/// Returns true if the entry belongs to the execution, its incidents, or the catalog that its decisions were based
+/// on.
 pub fn is_about(workspace: &WorkspaceId, execution: ExecutionId, entry: &Entry) -> bool {
     let subject = entry.raw.subject.parse::<Subject>().ok();
     subject
