@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::schema::join;
 
-/// A value that differs. It is `None` in the document that lacks it.
+/// A value that differs between the documents. A side is `None` if that document lacks the value.
 pub struct Difference<'a> {
     /// A JSON Pointer.
     pub path: String,

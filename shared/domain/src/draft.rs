@@ -1,4 +1,4 @@
-//! Reads a draft as it was written, leniently enough to find all its faults at once.
+//! Parses a draft, continuing after errors so that all of them are reported at once.
 
 use std::{collections::BTreeMap, rc::Rc};
 
@@ -12,33 +12,32 @@ use crate::{execution::rules::Rules, schema::join};
 
 mod undoing;
 
-/// Maximum number of steps in a plan. One event holds the verdicts and facts of all of them.
+/// Maximum number of steps in a plan. A single event contains the verdicts and facts of all steps.
 pub const STEPS_MAX: usize = 256;
-/// The most attempts, and the longest time in milliseconds, that a draft or a manifest may ask for.
+/// Upper bounds on the attempts, and on the durations in milliseconds, that a draft or manifest may specify.
 pub const ATTEMPTS_MAX: u32 = 100;
 pub const TIMEOUT_MS_MAX: u64 = 15 * 60 * 1000;
 pub const BACKOFF_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
-/// A well-formed step. The compiler checks whether the skill and the steps it names exist.
+/// A well-formed step. The compiler checks that the skill and steps it references exist.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DraftStep {
     /// JSON pointer to the step.
     pub path: String,
     pub id: StepId,
-    /// `None` if the value cannot be read. The step is kept, so that steps that need it are still
-    /// checked.
+    /// `None` if the value is invalid. The step is kept so that its dependents are still checked.
     pub uses: Option<Uses>,
-    /// The step that this one undoes. Its path is that of `compensate` in the other step.
+    /// The step that this step compensates. If set, `path` points to the `compensate` field of that step.
     pub undoes: Option<StepId>,
-    /// The steps that must be completed first, each with a JSON pointer to the place that names it.
+    /// The steps that must complete first, each with a JSON pointer to its reference in the draft.
     pub needs: Vec<(String, StepId)>,
-    /// The steps that must be over first, completed or skipped.
+    /// The steps that must either complete or be skipped first.
     pub after: Vec<(String, StepId)>,
-    /// The condition under which it runs.
+    /// The condition under which the step runs.
     pub when: Option<String>,
-    /// The list, if there is a step for each of its items.
+    /// The list to expand into one step per item.
     pub for_each: Option<ForEach>,
-    /// The item that the step is for. The compiler makes such steps.
+    /// The list item, for a step that the compiler expanded from `forEach`.
     pub item: Option<ListItem>,
     pub with: Value,
     pub retry: Option<RetryPolicy>,
@@ -46,28 +45,28 @@ pub struct DraftStep {
 }
 
 impl DraftStep {
-    /// Returns whether it is as it was written, or for the first item of a list.
+    /// Returns whether the step is either not expanded from a list or is for the list's first item.
     pub(crate) fn is_first(&self) -> bool {
         self.item.as_ref().is_none_or(|item| item.index == 0)
     }
 }
 
-/// A list as it is written: its items are known once the parameters are filled in.
+/// A `forEach` list as written in the draft. Its items are known after parameter substitution.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ForEach {
     pub items: Value,
-    /// How many of the steps may run at the same time.
+    /// Maximum number of item steps that may run concurrently.
     pub max_parallel: Option<usize>,
 }
 
-/// An item of a list, of which each has a step of its own.
+/// One item of a `forEach` list.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ListItem {
-    /// The id of the step as it was written.
+    /// The ID of the `forEach` step in the draft.
     pub list: StepId,
     pub index: usize,
     pub value: Value,
-    /// Describes all items of the list.
+    /// The schema inferred from all items of the list.
     pub schema: Rc<Value>,
 }
 
@@ -79,12 +78,12 @@ pub struct Uses {
     pub action: ActionName,
 }
 
-/// Maximum number of findings reported for one draft, and of characters in a path or a message.
-/// Findings are stored and shown, and a draft can have as many faults as it has bytes.
+/// Maximum number of findings reported for one draft, and of characters in a path or message. Findings are stored
+/// and displayed, and a draft can have as many errors as it has bytes.
 pub const FINDINGS_MAX: usize = 200;
 const TEXT_CHARS_MAX: usize = 500;
 
-/// Collects findings, each with its path, in the order of the draft.
+/// Collects findings and their paths, in draft order.
 #[derive(Debug, Default)]
 pub struct Findings(Vec<Finding>);
 
@@ -97,7 +96,7 @@ impl Findings {
             self.0.push(Finding {
                 path: String::new(),
                 code: "TOO_MANY_FINDINGS".to_owned(),
-                message: format!("only the first {FINDINGS_MAX} faults are told"),
+                message: format!("only the first {FINDINGS_MAX} errors are reported"),
             });
             return;
         }
@@ -127,11 +126,10 @@ fn short(text: String) -> String {
     }
 }
 
-/// Members of a step that the language defines and this build does not support yet. They are
-/// refused, never ignored.
+/// Step fields that the language defines but older rules do not support. They are rejected, never ignored.
 const LATER: [&str; 3] = ["when", "compensate", "forEach"];
 
-/// The members of a step, and those that rules 1 know.
+/// The fields of a step, and the subset supported by rules 1.
 const MEMBERS: [&str; 11] = [
     "id",
     "uses",
@@ -147,22 +145,26 @@ const MEMBERS: [&str; 11] = [
 ];
 const FIRST_MEMBERS: [&str; 6] = ["id", "uses", "needs", "with", "retry", "timeoutMs"];
 
-/// Returns the well-formed steps, and adds the faults of the others to `findings`.
+/// Returns the well-formed steps, and adds the errors in the others to `findings`.
 pub fn read(draft: &Value, findings: &mut Findings) -> Vec<DraftStep> {
     read_by(Rules::NEWEST, draft, findings)
 }
 
-/// Reads a draft like [`read`], by older rules.
+/// Like [`read`], but under the given rules.
 pub(crate) fn read_by(rules: Rules, draft: &Value, findings: &mut Findings) -> Vec<DraftStep> {
     let Value::Object(members) = draft else {
-        findings.add("", "DRAFT_INVALID", "a draft is an object with `steps`");
+        findings.add(
+            "",
+            "DRAFT_INVALID",
+            "a draft must be an object with a `steps` field",
+        );
         return Vec::new();
     };
     for key in members.keys().filter(|key| *key != "steps") {
         findings.add(
             join("", key),
             "UNKNOWN_MEMBER",
-            format!("`{key}` is not a member of a draft: it has `steps` only"),
+            format!("unknown field `{key}`: a draft can only contain `steps`"),
         );
     }
     let steps = match members.get("steps") {
@@ -171,7 +173,7 @@ pub(crate) fn read_by(rules: Rules, draft: &Value, findings: &mut Findings) -> V
             findings.add(
                 "/steps",
                 "STEPS_MISSING",
-                "a draft has at least one step in `steps`",
+                "`steps` must be a list of at least one step",
             );
             return Vec::new();
         }
@@ -180,7 +182,10 @@ pub(crate) fn read_by(rules: Rules, draft: &Value, findings: &mut Findings) -> V
         findings.add(
             "/steps",
             "TOO_MANY_STEPS",
-            format!("{} steps; at most {STEPS_MAX} are taken", steps.len()),
+            format!(
+                "the draft has {} steps; the limit is {STEPS_MAX}",
+                steps.len()
+            ),
         );
         return Vec::new();
     }
@@ -196,7 +201,7 @@ pub(crate) fn read_by(rules: Rules, draft: &Value, findings: &mut Findings) -> V
     }
     if read.len() > STEPS_MAX {
         let message = format!(
-            "{} steps with those that undo others; at most {STEPS_MAX} are taken",
+            "the draft has {} steps including compensation steps; the limit is {STEPS_MAX}",
             read.len()
         );
         findings.add("/steps", "TOO_MANY_STEPS", message);
@@ -214,7 +219,7 @@ pub(crate) fn refuse_duplicates(steps: &[DraftStep], findings: &mut Findings) {
                 format!("{}/id", step.path),
                 "STEP_ID_DUPLICATE",
                 format!(
-                    "`{}` is also the id of {earlier}: give each step its own",
+                    "step ID `{}` is already used by {earlier}: step IDs must be unique",
                     step.id
                 ),
             );
@@ -229,7 +234,7 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
         findings.add(
             path,
             "STEP_INVALID",
-            "a step is an object with `id` and `uses`",
+            "a step must be an object with `id` and `uses`",
         );
         return None;
     };
@@ -244,13 +249,13 @@ fn read_step(rules: Rules, path: &str, step: &Value, findings: &mut Findings) ->
             later if LATER.contains(&later) => findings.add(
                 join(path, key),
                 "NOT_SUPPORTED_YET",
-                format!("`{key}` is not supported by this version: leave it out"),
+                format!("`{key}` is not supported by this version: remove it"),
             ),
             _ => findings.add(
                 join(path, key),
                 "UNKNOWN_MEMBER",
                 format!(
-                    "`{key}` is not a member of a step: it has `{}`",
+                    "unknown step field `{key}`: expected one of `{}`",
                     known.join("`, `")
                 ),
             ),
@@ -297,7 +302,7 @@ fn read_id(path: &str, step: &Map<String, Value>, findings: &mut Findings) -> Op
         findings.add(
             path,
             "STEP_ID_INVALID",
-            "each step has an `id` of letters, digits, `_` and `-`",
+            "each step must have an `id` consisting of letters, digits, `_` and `-`",
         );
         return None;
     };
@@ -328,7 +333,7 @@ fn read_uses(path: &str, step: &Map<String, Value>, findings: &mut Findings) -> 
         findings.add(
             path,
             "USES_INVALID",
-            "`uses` names a skill and its action: `skill.key/action` or `skill.key@1.0.0/action`",
+            "`uses` must specify a skill and an action: `skill.key/action` or `skill.key@1.0.0/action`",
         );
     }
     parsed
@@ -341,7 +346,7 @@ fn read_when(path: &str, step: &Map<String, Value>, findings: &mut Findings) -> 
         findings.add(
             format!("{path}/when"),
             "WHEN_INVALID",
-            "`when` is a condition as a text, such as `steps.order.output.amount > 100.0`",
+            "`when` must be a string containing a condition, such as `steps.order.output.amount > 100.0`",
         );
     }
     text.map(str::to_owned)
@@ -363,7 +368,9 @@ fn read_for_each(
         findings.add(
             format!("{path}/maxParallel"),
             "MAX_PARALLEL_INVALID",
-            format!("`maxParallel` is a whole number from 1 to {STEPS_MAX}, beside `forEach`"),
+            format!(
+                "`maxParallel` requires `forEach` and must be an integer from 1 to {STEPS_MAX}"
+            ),
         );
     }
     Some(ForEach {
@@ -372,7 +379,7 @@ fn read_for_each(
     })
 }
 
-/// Reads a list of step ids.
+/// Parses a list of step IDs.
 fn read_ids(
     path: &str,
     member: &str,
@@ -389,7 +396,11 @@ fn read_ids(
         None => return Vec::new(),
         Some(Value::Array(items)) => items,
         Some(_) => {
-            findings.add(path, invalid, format!("`{member}` is a list of step ids"));
+            findings.add(
+                path,
+                invalid,
+                format!("`{member}` must be a list of step IDs"),
+            );
             return Vec::new();
         }
     };
@@ -398,7 +409,7 @@ fn read_ids(
         let path = format!("{path}/{index}");
         match item.as_str().map(str::parse) {
             Some(Ok(id)) => needs.push((path, id)),
-            Some(Err(_)) | None => findings.add(path, invalid, "not a step id"),
+            Some(Err(_)) | None => findings.add(path, invalid, "invalid step ID"),
         }
     }
     needs
@@ -412,7 +423,7 @@ fn read_retry(
     retry(&format!("{path}/retry"), step.get("retry")?, findings)
 }
 
-/// Reads the retry policy of a draft or an action. `path` is the pointer to `value`.
+/// Parses the retry policy of a draft or an action. `path` is the pointer to `value`.
 pub fn retry(path: &str, value: &Value, findings: &mut Findings) -> Option<RetryPolicy> {
     let policy = match serde_json::from_value::<RetryPolicy>(value.clone()) {
         Ok(policy) => policy,
@@ -420,7 +431,7 @@ pub fn retry(path: &str, value: &Value, findings: &mut Findings) -> Option<Retry
             findings.add(
                 path,
                 "RETRY_INVALID",
-                format!("`retry` has `maxAttempts`, `backoffMs` and `backoffMsMax`, whole numbers: {error}"),
+                format!("`retry` must have the integer fields `maxAttempts`, `backoffMs` and `backoffMsMax`: {error}"),
             );
             return None;
         }
@@ -432,7 +443,8 @@ pub fn retry(path: &str, value: &Value, findings: &mut Findings) -> Option<Retry
         findings.add(
             path,
             "RETRY_INVALID",
-            format!("`maxAttempts` is 1 to {ATTEMPTS_MAX}, `backoffMs` at most `backoffMsMax`, and that at most {BACKOFF_MS_MAX}"),
+            format!("`maxAttempts` must be from 1 to {ATTEMPTS_MAX}, `backoffMs` must not exceed `backoffMsMax`, \
+             and `backoffMsMax` must not exceed {BACKOFF_MS_MAX}"),
         );
         return None;
     }
@@ -447,7 +459,7 @@ fn read_timeout(path: &str, step: &Map<String, Value>, findings: &mut Findings) 
     )
 }
 
-/// Reads the time limit of an attempt from a draft or an action. `path` is the pointer to `value`.
+/// Parses the attempt timeout of a draft or an action. `path` is the pointer to `value`.
 pub fn timeout(path: &str, value: &Value, findings: &mut Findings) -> Option<u64> {
     let timeout = value
         .as_u64()
@@ -456,7 +468,7 @@ pub fn timeout(path: &str, value: &Value, findings: &mut Findings) -> Option<u64
         findings.add(
             path,
             "TIMEOUT_INVALID",
-            format!("`timeoutMs` is a whole number from 1 to {TIMEOUT_MS_MAX}"),
+            format!("`timeoutMs` must be an integer from 1 to {TIMEOUT_MS_MAX}"),
         );
     }
     timeout

@@ -1,16 +1,15 @@
-//! Evidence for others that the log was not changed: a Merkle tree over each stream, and
-//! checkpoints signed over the roots.
+//! Tamper evidence for third parties: a Merkle tree over each stream, and signed checkpoints of the roots.
 //!
-//! A chain of hashes reveals an event that was changed or removed between others. It does not
-//! reveal a history that was cut off, left out or forged as a whole. A checkpoint that someone has
-//! kept reveals that too, because every later log must be an extension of it.
+//! A hash chain detects an event that was modified or removed from the middle of a history. It does not detect a
+//! history that was truncated, omitted or forged entirely. A retained checkpoint detects those too, because every
+//! later log must extend it.
 //!
-//! * [`tree`]: hashes, proofs and their checks, as RFC 6962 defines them
-//! * [`checkpoint`]: the number of events in each stream and the roots over them, as a signed note
+//! * [`tree`]: hashes, proofs and proof verification, as defined by RFC 6962
+//! * [`checkpoint`]: the size and root of each stream, as a signed note
 //! * [`shown`]: the events that make up the evidence of an execution
-//! * [`growth`]: checks that a later checkpoint follows from an earlier one
+//! * [`growth`]: checks that a later checkpoint is consistent with an earlier one
 //!
-//! Checkpoints alone cannot reveal that two parties are shown different logs. The parties find out
+//! Checkpoints alone cannot detect a split view, where two parties are shown different logs. The parties detect it
 //! by comparing their checkpoints.
 
 pub mod checkpoint;

@@ -1,21 +1,21 @@
-//! The execution: one intent and all that follows from it, as the fold of its events.
+//! The execution aggregate: one intent and everything that results from it, folded from its events.
 //!
-//! * [`intake`]: the requests of callers, and the reasons for refusing them
+//! * [`intake`]: caller requests, and the reasons for rejecting them
 //! * [`planning`]: the planner's decisions
-//! * [`verification`]: the questions for the verifier, and its answers as events
+//! * [`verification`]: the verifier's inputs, and its verdicts as events
 //! * [`running`], [`steps`], [`ending`]: the executor's decisions
-//! * `undoing`: the way back of a run that failed or was cancelled
+//! * `undoing`: rollback of a failed or canceled run
 //! * [`waits`]: the timers that a state waits for
 //! * [`rules`]: the versions of all these decisions, and the differences between them
-//! * `state`, `step`: the states of an execution and of its steps; `reading`: what a state says
-//! * `fold`: the events that are legal in a state
+//! * `state`, `step`: the states of an execution and its steps; `reading`: queries on a state
+//! * `fold`: the events that are legal in each state
 //! * `effective`: a step's current inputs, amount, identity and authors; `influence`: who changed them
-//! * `held`: the steps that wait for holds
-//! * `reservation`: a step's share of budgets
-//! * `context`: what the executor's decisions depend on apart from the state
+//! * `held`: steps blocked by holds
+//! * `reservation`: a step's budget reservations
+//! * `context`: the executor's inputs other than the state
 //!
-//! Deciding the same input again on the resulting state yields nothing, so redelivery is
-//! harmless. An event that is illegal in its state folds to `Corrupt`, and nothing follows.
+//! Deciders are idempotent: the same input on the resulting state produces no events, so redelivery is harmless. An
+//! event that is illegal in its state folds to `Corrupt`, after which nothing more is decided.
 
 pub mod ending;
 pub mod intake;

@@ -1,4 +1,4 @@
-//! The values in a condition. What comes from an output is borrowed from it.
+//! Runtime values in a condition. Values that come from an output are borrowed from it.
 
 use std::{cmp::Ordering, rc::Rc};
 
@@ -13,20 +13,20 @@ pub(super) enum Val<'a> {
     /// NaN represents a number with more digits than a double can hold.
     Float(f64),
     Text(&'a str),
-    /// A text that was joined.
+    /// The result of a string concatenation.
     Joined(Rc<str>),
     List(&'a [Value]),
-    /// A list that was made.
+    /// A list built during evaluation.
     Made(Rc<[Val<'a>]>),
     Object(&'a Map<String, Value>),
 }
 
-/// The CEL type of a number without a fraction.
+/// The CEL type of a whole number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Type {
     Int,
     Uint,
-    /// CEL reads every JSON number as a double. Its digits are kept all the same, so that 64-bit ids stay exact.
+    /// CEL treats every JSON number as a double. The digits are still preserved, so that 64-bit IDs stay exact.
     Double,
 }
 
@@ -57,7 +57,7 @@ impl<'a> Val<'a> {
             Self::Null => "`null`",
             Self::Bool(_) => "a boolean",
             Self::Whole(..) | Self::Float(_) => "a number",
-            Self::Text(_) | Self::Joined(_) => "a text",
+            Self::Text(_) | Self::Joined(_) => "a string",
             Self::List(_) | Self::Made(_) => "a list",
             Self::Object(_) => "an object",
         }
@@ -77,7 +77,7 @@ impl<'a> Val<'a> {
         }
     }
 
-    /// The number of items, or `None` if it is no list.
+    /// Returns the number of items, or `None` if the value is not a list.
     pub fn length(&self) -> Option<usize> {
         match self {
             Self::List(items) => Some(items.len()),
@@ -107,7 +107,7 @@ impl<'a> Val<'a> {
     }
 }
 
-/// Compares two numbers exactly. Returns `None` if one of them is no number.
+/// Compares two numbers exactly. Returns `None` if either value is not a number.
 pub(super) fn compare(left: &Val<'_>, right: &Val<'_>) -> Option<Ordering> {
     match (left, right) {
         (Val::Whole(left, _), Val::Whole(right, _)) => Some(left.cmp(right)),
@@ -120,7 +120,8 @@ pub(super) fn compare(left: &Val<'_>, right: &Val<'_>) -> Option<Ordering> {
     }
 }
 
-/// Whole numbers here have at most 64 bits, so that a number beyond 10^30 is larger than all of them.
+/// Compares an integer with a double. Integers here have at most 64 bits, so a double beyond 10^30 exceeds all of
+/// them in magnitude.
 fn whole_to_float(whole: i128, float: f64) -> Option<Ordering> {
     const BEYOND: f64 = 1e30;
     if float.is_nan() {
@@ -136,7 +137,7 @@ fn whole_to_float(whole: i128, float: f64) -> Option<Ordering> {
     let floor = float.floor();
     #[expect(
         clippy::cast_possible_truncation,
-        reason = "it is whole and below 10^30"
+        reason = "the value is a whole number below 10^30"
     )]
     let order = whole.cmp(&(floor as i128));
     Some(order.then(if float > floor {

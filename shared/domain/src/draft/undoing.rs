@@ -1,4 +1,4 @@
-//! Reads what undoes a step. It becomes a step of its own, which runs only if it is needed.
+//! Parses a step's `compensate` field into a separate step, which runs only during a rollback.
 
 use serde_json::{Map, Value};
 
@@ -7,7 +7,7 @@ use crate::schema::join;
 
 const MEMBERS: [&str; 4] = ["uses", "with", "retry", "timeoutMs"];
 
-/// Returns the step that undoes `step`, if `members` say how.
+/// Returns the compensation step for `step`, if `members` defines one.
 pub(super) fn read(
     step: &DraftStep,
     members: &Map<String, Value>,
@@ -18,7 +18,7 @@ pub(super) fn read(
         findings.add(
             path,
             "COMPENSATE_INVALID",
-            "`compensate` is an object that says with `uses` and `with` what undoes the step",
+            "`compensate` must be an object whose `uses` and `with` specify how to reverse the step",
         );
         return None;
     };
@@ -30,13 +30,16 @@ pub(super) fn read(
             join(&path, key),
             "UNKNOWN_MEMBER",
             format!(
-                "`{key}` is not a member of `compensate`: it has `{}`",
+                "unknown field `{key}` in `compensate`: expected one of `{}`",
                 MEMBERS.join("`, `")
             ),
         );
     }
     let Ok(id) = format!("{}-undo", step.id).parse() else {
-        let message = format!("with `-undo` behind it, the id `{}` is too long", step.id);
+        let message = format!(
+            "step ID `{}` is too long once the suffix `-undo` is appended for its compensation step",
+            step.id
+        );
         findings.add(format!("{}/id", step.path), "STEP_ID_INVALID", message);
         return None;
     };

@@ -1,6 +1,5 @@
-//! Checkpoints: the number of events in each stream and the root over them. A checkpoint is text
-//! that people can read and keep, signed as a note (the `signed-note` format of C2SP, with
-//! Ed25519).
+//! Checkpoints: the event count and Merkle root of each stream. A checkpoint is human-readable text, signed with
+//! Ed25519 in the C2SP `signed-note` format.
 //!
 //! ```text
 //! control-plane.example
@@ -26,28 +25,26 @@ use sha2::{Digest as _, Sha256};
 
 use super::shown::Shown;
 
-/// The second line of a note. It keeps other texts signed with the same key from being taken for
-/// checkpoints.
+/// The second line of a note. It prevents other text signed with the same key from being accepted as a checkpoint.
 const KIND: &str = "control plane checkpoint v1";
 
-/// The number of the Ed25519 algorithm in a note.
+/// The algorithm identifier for Ed25519 in the note format.
 const ED25519: u8 = 1;
 
-/// Maximum length of a note. Real notes are shorter, even with all streams and some signatures of
-/// others.
+/// Maximum length of a note. Real notes are shorter, even with all streams and several cosignatures.
 const CHARS_MAX: usize = 64 * 1024;
 
 /// Maximum size of a stream, in events.
 const SIZE_MAX: u64 = 1 << 53;
 
-/// The first word of the line that describes the evidence of an execution. All other lines begin
-/// with the name of a stream.
+/// The first word of the line that describes the evidence of an execution. All other lines start with a stream
+/// name.
 const SHOWN: &str = "shown";
 
 /// Maximum length of a name in a note.
 const NAME_CHARS_MAX: usize = 128;
 
-/// The size and the root of every stream of a log at one instant.
+/// The size and root of every stream of a log at a point in time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checkpoint {
     pub at: Timestamp,
@@ -57,25 +54,25 @@ pub struct Checkpoint {
     pub shown: Option<Shown>,
 }
 
-/// The number of events in a stream, and the root over them.
+/// The event count and Merkle root of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tree {
     pub size: u64,
     pub root: Digest,
 }
 
-/// A name under which checkpoints are signed, for example the name of a host.
+/// The name of a checkpoint signer, such as a hostname.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Name(String);
 
-/// A name, and the private key that signs checkpoints under it.
+/// A signer name and its private key.
 pub struct Signatory {
     name: Name,
     key: SigningKey,
 }
 
-/// A name, and the public key that checks signatures under it. Its text form is `name+id+key`. A
-/// checker gets this text from the party whose checkpoints are checked.
+/// A signer name and its public key, written as `name+id+key`. An auditor obtains this string from the party whose
+/// checkpoints are being verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verifier {
     name: Name,
@@ -83,18 +80,20 @@ pub struct Verifier {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a name of who signs has 1 to {NAME_CHARS_MAX} visible characters, and no `+`")]
+#[error(
+    "a signer name must be 1 to {NAME_CHARS_MAX} visible ASCII characters and must not contain `+`"
+)]
 pub struct InvalidName;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not a key that checkpoints are checked with: `<name>+<8 digits>+<key in base64>`")]
+#[error("invalid checkpoint verification key: expected `<name>+<8 digits>+<key in base64>`")]
 pub struct InvalidVerifier;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidCheckpoint {
-    #[error("it is not a checkpoint of a control plane")]
+    #[error("not a valid control plane checkpoint")]
     Form,
-    #[error("`{name}` has not signed it with this key")]
+    #[error("the checkpoint is not signed by `{name}` with this key")]
     Unsigned { name: String },
 }
 
@@ -120,7 +119,7 @@ impl Signatory {
         }
     }
 
-    /// Returns the checkpoint as a signed note, ready to be handed out.
+    /// Returns the checkpoint as a signed note.
     pub fn sign(&self, checkpoint: &Checkpoint) -> String {
         let text = format!("{}\n{checkpoint}", self.name.0);
         let mut signature = self.verifier().id().to_vec();
@@ -131,7 +130,7 @@ impl Signatory {
 }
 
 impl Verifier {
-    /// Returns the key id of the note format, which is derived from the name and the key.
+    /// Returns the note format's key ID, which is derived from the name and the key.
     fn id(&self) -> [u8; 4] {
         let mut hasher = Sha256::new();
         hasher.update(&self.name.0);
@@ -141,13 +140,12 @@ impl Verifier {
         [a, b, c, d]
     }
 
-    /// Checks the signature of a note and returns its checkpoint. Signatures of others may stand
-    /// beside this one.
+    /// Verifies a note's signature and returns its checkpoint. Signatures by other signers are ignored.
     pub fn open(&self, note: &str) -> Result<Checkpoint, InvalidCheckpoint> {
         if note.len() > CHARS_MAX {
             return Err(InvalidCheckpoint::Form);
         }
-        // Editors and mail add empty lines at the end.
+        // Editors and email clients append blank lines.
         let note = note.trim_end();
         let (body, signatures) = note.rsplit_once("\n\n").ok_or(InvalidCheckpoint::Form)?;
         let text = format!("{body}\n");
@@ -200,7 +198,7 @@ impl FromStr for Verifier {
 }
 
 impl Checkpoint {
-    /// The position that each stream has reached in this checkpoint.
+    /// Returns the position of each stream at this checkpoint.
     pub fn positions(&self) -> Positions {
         let mut positions = Positions::beginning();
         // A stream has no position before its first event.
@@ -214,7 +212,7 @@ impl Checkpoint {
     }
 }
 
-/// Writes the part of a note that follows the name of the signer.
+/// Writes the part of a note that follows the signer name.
 impl fmt::Display for Checkpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{KIND}\n{}", self.at)?;
@@ -253,15 +251,14 @@ impl FromStr for Checkpoint {
             }
             (kind == KIND && is_whole(&trees)).then_some(Self { at, trees, shown })
         };
-        // Only the canonical text is accepted: no stream appears twice, and no number is spelt
-        // another way.
+        // Only the canonical text is accepted: no duplicate streams, and no alternative number formats.
         let checkpoint = read().filter(|checkpoint| checkpoint.to_string() == text);
         checkpoint.ok_or(InvalidCheckpoint::Form)
     }
 }
 
-/// Returns whether the list of streams is complete: a power of two of log streams, and the
-/// catalogue. Without this check, a missing stream would go unnoticed.
+/// Returns whether the list of streams is complete: a power-of-two number of log streams, plus the catalog. Without
+/// this check, a missing stream would go unnoticed.
 fn is_whole(trees: &BTreeMap<StreamId, Tree>) -> bool {
     let logs = trees.len().saturating_sub(1);
     let all = (0..SHARDS).map(StreamId::Log).take(logs);
@@ -288,7 +285,7 @@ fn tree(line: &str) -> Option<(StreamId, Tree)> {
     let stream = StreamId::named(words.next()?)?;
     let size = words.next()?.parse().ok();
     let root = digest(words.next()?)?;
-    // No log comes near this limit. Calculations with sizes may double them and must not overflow.
+    // No real log approaches this limit. It prevents overflow in calculations that double a size.
     let size = size.filter(|size| *size <= SIZE_MAX)?;
     Some((stream, Tree { size, root }))
 }

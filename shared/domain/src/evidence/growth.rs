@@ -9,15 +9,15 @@ use super::{
     tree,
 };
 
-/// Consistency proofs, by the names of streams.
+/// Consistency proofs, keyed by stream name.
 pub type Proofs = BTreeMap<String, Vec<Digest>>;
 
-/// The reason why a later checkpoint does not follow from an earlier one.
+/// The reason why a later checkpoint is not consistent with an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Break {
-    /// Both checkpoints are signed, and only one of them can be right.
+    /// Both checkpoints are signed, but they cannot both be correct.
     Contradicts(Contradiction),
-    /// The log may have grown, but no proof shows it.
+    /// The stream may be a valid extension, but there is no valid proof of it.
     Unproved(StreamId),
 }
 
@@ -32,11 +32,11 @@ pub enum Contradiction {
         stream: StreamId,
         size: u64,
     },
-    /// The number of streams is fixed when a log is made.
+    /// The set of streams differs, although it is fixed when a log is created.
     OtherStreams,
 }
 
-/// Returns every way in which `now` does not follow from `before`.
+/// Returns every inconsistency between `before` and `now`.
 pub fn breaks(before: &Checkpoint, now: &Checkpoint, proofs: &Proofs) -> Vec<Break> {
     if !before.trees.keys().eq(now.trees.keys()) {
         return vec![Break::Contradicts(Contradiction::OtherStreams)];
@@ -73,7 +73,7 @@ impl fmt::Display for Break {
                 let stream = stream.name();
                 write!(
                     f,
-                    "`{stream}` is not shown to have grown out of what it was"
+                    "there is no valid proof that `{stream}` extends its earlier state"
                 )
             }
         }
@@ -89,13 +89,16 @@ impl fmt::Display for Contradiction {
                 now,
             } => {
                 let stream = stream.name();
-                write!(f, "`{stream}` held {before} events, and holds {now} now")
+                write!(f, "`{stream}` shrank from {before} to {now} events")
             }
             Self::Exchanged { stream, size } => {
                 let stream = stream.name();
-                write!(f, "`{stream}` holds {size} events as before, and others")
+                write!(
+                    f,
+                    "`{stream}` still has {size} events, but their content has changed"
+                )
             }
-            Self::OtherStreams => f.write_str("it is a log of other streams"),
+            Self::OtherStreams => f.write_str("the log has a different set of streams"),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Defines which events make up the evidence of an execution. The party that shows evidence and the
-//! party that checks its completeness use the same rule.
+//! Defines which events make up the evidence of an execution. The exporter and the auditor who checks completeness
+//! use the same rule.
 //!
-//! No proof can show that nothing was left out. But a checkpoint that is signed for some evidence
-//! states that it is complete, and anyone who has the whole log can hold the signer to that.
+//! No proof can show that nothing was omitted. However, a checkpoint signed for a set of evidence asserts that the
+//! set is complete, and anyone with the full log can verify that assertion.
 
 use contracts::{
     canonical::Digest,
@@ -12,30 +12,30 @@ use contracts::{
     time::Timestamp,
 };
 
-/// Largest expected difference between the clocks of two services. Some decisions do not name the
-/// catalogue position that they were made on, so their part of the catalogue is found by time.
+/// Maximum expected clock skew between services. Some decisions do not record the catalog position that they used,
+/// so the relevant catalog events are selected by time.
 const CLOCKS_APART_MS: u64 = 60_000;
 
-/// A statement that certain events are the complete evidence of an execution.
+/// An assertion that a set of events is the complete evidence of an execution.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shown {
     pub workspace: WorkspaceId,
     pub execution: ExecutionId,
     pub events: u64,
-    /// SHA-256 of the hashes of the events: those of the catalogue first, each stream in its order.
+    /// SHA-256 of the event hashes: catalog events first, and each stream in order.
     pub digest: Digest,
 }
 
 /// The part of the evidence that an event belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
-    /// Events that decisions rest on: skills, policies and holds of the workspace, and shared ones.
+    /// Events that decisions depend on: the workspace's own and shared skills, policies and holds.
     Catalogue,
-    /// The execution itself, and incidents about it.
+    /// The execution's own events and its incidents.
     Execution,
 }
 
-/// The end of the part of the catalogue that belongs to the evidence.
+/// The upper bound of the catalog events that belong to the evidence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DecidedOn {
     pub sequence: u64,
@@ -67,12 +67,12 @@ impl Part {
                 let is_its = owner == workspace && aggregate.execution_id() == Some(execution);
                 is_its.then_some(Self::Execution)
             }
-            // Nothing is decided on them.
+            // No decision depends on notification rules.
             AggregateKind::Policy if aggregate.is_notices() => None,
             AggregateKind::Skill | AggregateKind::Policy | AggregateKind::Hold => {
                 (owner == workspace || owner.is_global()).then_some(Self::Catalogue)
             }
-            // These name other executions.
+            // These events reference other executions.
             AggregateKind::Budget | AggregateKind::Schedule => None,
         }
     }
@@ -86,15 +86,14 @@ impl DecidedOn {
         }
     }
 
-    /// Extends the part of the catalogue to cover the decision of one more event of the execution.
+    /// Extends the bound to cover the decision behind another event of the execution.
     pub fn add(&mut self, event: &Recorded) {
         let named = event.event.catalogue().unwrap_or(0);
         self.sequence = self.sequence.max(named);
         self.until = self.until.max(event.time().plus_ms(CLOCKS_APART_MS));
     }
 
-    /// Returns whether an event of the catalogue is part of the evidence. An event that cannot be
-    /// read has no time.
+    /// Returns whether a catalog event is part of the evidence. `time` is `None` for an unreadable event.
     pub fn takes(&self, sequence: u64, time: Option<Timestamp>) -> bool {
         sequence <= self.sequence || time.is_some_and(|time| time <= self.until)
     }

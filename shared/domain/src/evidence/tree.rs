@@ -1,8 +1,7 @@
 //! The Merkle tree of RFC 6962, whose `n`th leaf is the hash of the `n`th event of a stream.
 //!
-//! A proof is a list of hashes, each over a range of leaves. The ranges follow from the numbers
-//! alone. The party that keeps the hashes can therefore look them up, and the party that checks
-//! needs no stored hashes.
+//! A proof is a list of hashes, each covering a range of leaves. The ranges depend only on indexes and tree sizes,
+//! so the prover can look up the hashes and the verifier needs no stored hashes.
 
 use std::ops::Range;
 
@@ -15,12 +14,11 @@ pub struct Node {
     pub number: u64,
 }
 
-/// Prefixes that are hashed before a leaf and before a pair of hashes, so that neither is taken for
-/// the other.
+/// Domain separation prefixes for leaf hashes and interior node hashes.
 const LEAF: [u8; 1] = [0];
 const PARENT: [u8; 1] = [1];
 
-/// Hashes a leaf. `data` holds the 32 bytes of an event's hash.
+/// Hashes a leaf. `data` is the 32-byte hash of an event.
 pub fn leaf(data: &[u8]) -> Digest {
     Digest::of(&[&LEAF, data].concat())
 }
@@ -29,14 +27,14 @@ pub fn parent(left: &Digest, right: &Digest) -> Digest {
     Digest::of(&[&PARENT, left.bytes().as_slice(), right.bytes()].concat())
 }
 
-/// Combines the hashes of neighbouring complete subtrees, in the order of [`nodes`].
+/// Combines the hashes of adjacent complete subtrees, in the order of [`nodes`].
 pub fn over(nodes: &[Digest]) -> Digest {
     let over = nodes.iter().rev().copied();
     let over = over.reduce(|right, left| parent(&left, &right));
     over.unwrap_or_else(|| Digest::of(&[]))
 }
 
-/// The hash of a complete subtree, from the hashes of all its subtrees of one height.
+/// Computes the hash of a complete subtree from the hashes of all its nodes at one height.
 pub fn whole(mut hashes: Vec<Digest>) -> Option<Digest> {
     if !hashes.len().is_power_of_two() {
         return None;
@@ -51,8 +49,8 @@ pub fn whole(mut hashes: Vec<Digest>) -> Option<Digest> {
     hashes.pop()
 }
 
-/// Splits a range into complete subtrees, from the left. The range must begin where a subtree of
-/// its size may begin.
+/// Splits a range into complete subtrees, from left to right. The range must start at a boundary aligned for its
+/// size.
 pub fn nodes(range: Range<u64>) -> Vec<Node> {
     let Range { mut start, end } = range;
     let mut nodes = Vec::new();
@@ -68,8 +66,8 @@ pub fn nodes(range: Range<u64>) -> Vec<Node> {
     nodes
 }
 
-/// Returns the ranges of an inclusion proof: the neighbours of the path from a leaf up to the root
-/// over `size` leaves.
+/// Returns the ranges of an inclusion proof: the siblings along the path from a leaf to the root of a tree with
+/// `size` leaves.
 pub fn inclusion(index: u64, size: u64) -> Vec<Range<u64>> {
     let mut beside = Vec::new();
     let (mut start, mut end) = (0, size);
@@ -105,7 +103,7 @@ pub fn consistency(old: u64, new: u64) -> Vec<Range<u64>> {
             start = middle;
         }
     }
-    // The whole old tree is known already.
+    // If `start` is 0, the range is the whole old tree, whose root the verifier already has.
     if start > 0 {
         beside.push(start..end);
     }
@@ -113,12 +111,12 @@ pub fn consistency(old: u64, new: u64) -> Vec<Range<u64>> {
     beside
 }
 
-/// The number of leaves in the left subtree: the largest power of two below `leaves`.
+/// Returns the number of leaves in the left subtree: the largest power of two below `leaves`.
 fn split(leaves: u64) -> u64 {
     leaves.next_power_of_two() / 2
 }
 
-/// Returns whether an event is at this place in the tree with that root.
+/// Verifies an inclusion proof: returns whether the event is at `index` in the tree with this root.
 pub fn includes(root: &Digest, size: u64, index: u64, event: &Digest, proof: &[Digest]) -> bool {
     let beside = inclusion(index, size);
     if index >= size || beside.len() != proof.len() {
@@ -135,8 +133,7 @@ pub fn includes(root: &Digest, size: u64, index: u64, event: &Digest, proof: &[D
     found == *root
 }
 
-/// Returns whether the new tree extends the old one: every leaf of the old tree is in the new tree,
-/// at the same place.
+/// Verifies a consistency proof: returns whether every leaf of the old tree is at the same index in the new tree.
 pub fn grew(old: (u64, &Digest), new: (u64, &Digest), proof: &[Digest]) -> bool {
     let ((old, old_root), (new, new_root)) = (old, new);
     if old == new {
@@ -150,7 +147,7 @@ pub fn grew(old: (u64, &Digest), new: (u64, &Digest), proof: &[Digest]) -> bool 
         return false;
     }
     let mut way = beside.iter().zip(proof);
-    // If the proof does not begin with a part of the old tree, it begins with the whole old tree.
+    // Start from the old root, unless the proof starts with a subtree of the old tree.
     let begins_whole = beside.first().is_none_or(|first| first.start >= old);
     let first = if begins_whole {
         Some(old_root)
@@ -170,7 +167,7 @@ pub fn grew(old: (u64, &Digest), new: (u64, &Digest), proof: &[Digest]) -> bool 
     found == (*old_root, *new_root)
 }
 
-/// A tree that grows leaf by leaf. It keeps only the hashes that are needed for its root.
+/// An incrementally built tree that keeps only the hashes needed to compute its root.
 #[derive(Debug, Clone, Default)]
 pub struct Growing {
     size: u64,

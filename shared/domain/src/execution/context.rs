@@ -1,4 +1,4 @@
-//! The inputs of the executor's decisions apart from the state, and the reasons for a stop.
+//! The inputs to the executor's decisions other than the state, and the reasons for stopping an execution.
 
 use std::collections::BTreeSet;
 
@@ -14,33 +14,32 @@ use serde::Serialize;
 use super::state::Stop;
 use crate::catalogue::Catalogue;
 
-/// Everything that a decision depends on apart from the state.
+/// Everything that a decision depends on other than the state.
 pub struct Context<'a> {
-    /// The time of the decision, never before the last event.
+    /// The time of the decision. Never earlier than the last event.
     pub now: Timestamp,
-    /// The process that decides.
+    /// The process making the decision.
     pub owner: Incarnation,
-    /// Wake-ups that were just delivered to this process. Attempts that another process left under
-    /// one of them are taken over.
+    /// Triggers that were just delivered to this process. It takes over attempts that another process abandoned
+    /// under one of them.
     pub fresh: &'a BTreeSet<EventId>,
-    /// Returns whether this process is at work on an attempt of a step. If a fault made it lose
-    /// track of an attempt of its own, that attempt counts as left behind too.
+    /// Returns whether this process is running the given attempt of a step. If an error made it lose track of its
+    /// own attempt, that attempt also counts as abandoned.
     pub under_way: &'a dyn Fn(&StepId, u32) -> bool,
-    /// Returns whether the timer for another process's attempt of a step
-    /// ([`super::waits::left_to_others`]) has fired. Its owner would have ended the attempt by
-    /// then.
+    /// Returns whether the timer for another process's attempt of a step ([`super::waits::left_to_others`]) has
+    /// fired. A live owner would have finished the attempt by then.
     pub overdue: &'a dyn Fn(&StepId, u32) -> bool,
     pub catalogue: &'a Catalogue,
-    /// The hash of the completion token for an attempt of a step.
+    /// Returns the hash of the completion token for an attempt of a step.
     pub token_hash: &'a dyn Fn(&StepId, u32) -> Digest,
 }
 
-/// The parts of the catalogue that a decision read.
+/// The parts of the catalog that a decision read.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Read {
     pub policy_version: Option<Digest>,
-    /// State of the step's skill. Absent if no skill was looked up.
+    /// Whether the step's skill is enabled. `None` if no skill was looked up.
     pub skill_enabled: Option<bool>,
 }
 
@@ -54,7 +53,7 @@ impl Read {
 #[derive(Debug, Clone)]
 pub(super) struct Reason {
     pub stop: Stop,
-    /// Set if the catalogue was the reason.
+    /// Set if the stop was caused by the state of the catalog.
     pub read: Option<Read>,
 }
 

@@ -1,7 +1,7 @@
 //! A step as it would run now, after all corrections, resolutions and retries.
 //!
-//! Nothing else resolves inputs or decides who wrote them. Policy, budgets, compensation, votes, the read model
-//! and notices therefore always refer to the same step.
+//! This is the only place that resolves inputs and determines their authors, so policy, budgets, compensation,
+//! votes, the read model and notifications always see the same step.
 
 use std::collections::BTreeSet;
 
@@ -30,12 +30,12 @@ use crate::binding::{self, Binding, Given, Place, Unresolved};
 pub struct EffectiveStep<'a> {
     known: &'a Known,
     pub planned: &'a PlanStep,
-    /// Absent before the first run.
+    /// `None` before the first run.
     pub state: Option<&'a Step>,
 }
 
 impl Known {
-    /// The step with this id, if there is a plan that contains it.
+    /// Returns the step with this ID, if there is a plan that contains it.
     pub fn effective(&self, id: &StepId) -> Option<EffectiveStep<'_>> {
         Some(self.effective_of(self.compiled()?.plan.step(id)?))
     }
@@ -55,12 +55,13 @@ impl Known {
 }
 
 impl<'a> EffectiveStep<'a> {
-    /// The inputs that a worker would receive. Fails while an output that they use is unknown.
+    /// Returns the inputs that a worker would receive. Fails if a referenced output is not available yet.
     pub fn inputs(self) -> Result<Value, Vec<Unresolved>> {
         self.inputs_by(Rules::NEWEST)
     }
 
-    /// Older rules reject more inputs, and resolve all others to the same value.
+    /// Resolves the inputs under the given rules. Older rules reject more inputs, but resolve all others to the
+    /// same value.
     pub(super) fn inputs_by(self, rules: Rules) -> Result<Value, Vec<Unresolved>> {
         if let Some(corrected) = self.state.and_then(|it| it.corrected.as_ref()) {
             return Ok(corrected.inputs.clone());
@@ -79,7 +80,7 @@ impl<'a> EffectiveStep<'a> {
         binding::resolving::resolve_by(rules, &self.planned.with, given)
     }
 
-    /// The facts of the verdict on the current inputs, or `None` if policy has not evaluated them yet.
+    /// Returns the facts of the verdict on the current inputs, or `None` if policy has not evaluated them yet.
     pub fn facts(self) -> Option<&'a StepFacts> {
         let is_as_planned =
             !self.planned.has_bindings() && self.state.is_none_or(|it| it.corrected.is_none());
@@ -93,7 +94,7 @@ impl<'a> EffectiveStep<'a> {
         is_current.then_some(&judgement.event.facts)
     }
 
-    /// The facts of the plan's verdict. Those that follow from the action alone never change.
+    /// Returns the step's facts from the plan's verdict. Facts that depend only on the action never change.
     pub fn planned_facts(self) -> Option<&'a StepFacts> {
         self.known
             .judged()?
@@ -103,18 +104,18 @@ impl<'a> EffectiveStep<'a> {
             .get(&self.planned.id)
     }
 
-    /// The money that the step moves with its current inputs, once policy has evaluated them.
+    /// Returns the amount of money that the step moves with its current inputs, once policy has evaluated them.
     pub fn amount(self) -> Option<&'a Amount> {
         self.facts()?.amount.as_ref()
     }
 
-    /// The key under which the current effect happens at most once.
+    /// Returns the idempotency key of the current effect.
     pub fn idempotency_key(self) -> Digest {
         let generation = self.state.map_or(0, |it| it.generation);
         idempotency_key(self.known.id, &self.planned.id, generation)
     }
 
-    /// The reservation that the current effect makes in a budget.
+    /// Returns the budget reservation for the current effect.
     pub fn reservation(self, share: Tally) -> Reservation {
         Reservation {
             execution_id: self.known.id,
@@ -124,18 +125,18 @@ impl<'a> EffectiveStep<'a> {
         }
     }
 
-    /// Returns whether the step was skipped, and so has no current effect.
+    /// Returns whether the step was skipped, and therefore has no current effect.
     pub fn is_skipped(self) -> bool {
         self.state
             .is_some_and(|it| matches!(it.state, StepState::Skipped { .. }))
     }
 
-    /// The effects that the step completed before `retry --from` reopened it, oldest first.
+    /// Returns the effects that the step completed before `retry --from` reopened it, oldest first.
     pub fn completed_effects(self) -> &'a [EarlierEffect] {
         self.state.map_or(&[], |it| &it.earlier_effects)
     }
 
-    /// The completed effects, followed by the first attempt with an unknown outcome.
+    /// Returns the completed effects, followed by the first attempt with an unknown outcome.
     pub fn earlier_effects(self) -> Vec<EarlierEffect> {
         let doubt = self.state.and_then(|it| it.doubts.values().next());
         let unknown = doubt.map(|it| self.effect(AlikeStatus::MayHaveBeenDone, it.since));
@@ -156,7 +157,8 @@ impl<'a> EffectiveStep<'a> {
         }
     }
 
-    /// The name of the signal that the step waits for, if it is a signal step and the name is known yet.
+    /// Returns the name of the signal that the step waits for, if it is a signal step and the name is already
+    /// known.
     pub fn signal_name(self) -> Option<SignalName> {
         if !awaits_signal(self.planned) {
             return None;
@@ -166,14 +168,14 @@ impl<'a> EffectiveStep<'a> {
         inputs.get("name")?.as_str()?.parse().ok()
     }
 
-    /// The steps whose outputs the planned inputs use directly.
+    /// Returns the steps whose outputs the planned inputs reference directly.
     pub(super) fn sources(self) -> BTreeSet<StepId> {
         sources(self.planned)
     }
 
-    /// Everything that influenced the inputs after the request, oldest first: the step's own corrections, and the
-    /// corrections and supplied outputs of all steps that feed it. A later correction removes none of them,
-    /// because it may keep their values.
+    /// Returns every change that influenced the inputs after submission, oldest first: the step's own corrections,
+    /// and the corrections and supplied outputs of all upstream steps. A later correction does not supersede any of
+    /// them, because it may keep their values.
     pub fn influences(self) -> Vec<&'a Influence> {
         let steps = self.known.steps();
         let Some(steps) = steps.filter(|it| it.values().any(|step| !step.influences.is_empty()))
@@ -191,14 +193,14 @@ impl<'a> EffectiveStep<'a> {
         all
     }
 
-    /// The corrections of this step, oldest first.
+    /// Returns the corrections of this step, oldest first.
     pub fn corrections(self) -> impl Iterator<Item = &'a Influence> {
         let own = self.state.into_iter().flat_map(|it| &it.influences);
         own.map(AsRef::as_ref).filter(|it| it.is_correction())
     }
 
-    /// Everyone besides the requester who wrote the inputs and therefore cannot approve the step. Below high
-    /// risk, a policy may exempt those who corrected the step itself.
+    /// Returns everyone besides the requester who authored the inputs and therefore cannot approve the step. Below
+    /// high risk, a policy may exempt those who corrected the step itself.
     pub fn authors(self) -> Vec<&'a Actor> {
         let block = self.state.and_then(|it| it.block.as_ref());
         let may_edit =
@@ -209,7 +211,7 @@ impl<'a> EffectiveStep<'a> {
         self.known.drafted_by.iter().chain(authors).collect()
     }
 
-    /// The names under which [`Self::authors`] act, without those of the requester.
+    /// Returns the principal IDs of [`Self::authors`], excluding those of the requester.
     pub fn author_names(self) -> BTreeSet<PrincipalId> {
         let names = |actor: &'a Actor| [Some(&actor.id), actor.via.as_ref()].into_iter().flatten();
         let all = self.authors().into_iter().flat_map(names);
@@ -217,7 +219,7 @@ impl<'a> EffectiveStep<'a> {
         others.cloned().collect()
     }
 
-    /// Returns whether these rules treat `actor` like the requester because they wrote the inputs.
+    /// Returns whether these rules treat `actor` like the requester because they authored the inputs.
     pub(super) fn is_author(self, actor: &Actor, rules: Rules) -> bool {
         rules.separate_authors()
             && self
@@ -240,7 +242,7 @@ pub(super) fn sources(step: &PlanStep) -> BTreeSet<StepId> {
     steps.collect()
 }
 
-/// The steps whose outputs reach the planned inputs of `step`, directly or through other steps.
+/// Returns the steps whose outputs feed the planned inputs of `step`, directly or transitively.
 pub(super) fn all_sources(plan: &Plan, step: &PlanStep) -> BTreeSet<StepId> {
     let (mut all, mut rest) = (BTreeSet::new(), Vec::from_iter(sources(step)));
     while let Some(id) = rest.pop() {

@@ -1,4 +1,4 @@
-//! The end of an attempt: what a worker's answer, or its silence, means.
+//! Turns a worker's response, or the lack of one, into the event that finishes an attempt.
 
 use contracts::{
     canonical::Digest,
@@ -30,24 +30,23 @@ pub use super::step::{CALL_LOST, FACTS_CHANGED};
 pub enum Outcome {
     Completed(Success),
     Failed(Failure),
-    /// The worker will report the end later, within this time.
+    /// The worker will report the result asynchronously, within this time.
     Accepted {
         within_ms: u64,
     },
 }
 
-/// Time for completing an accepted step: one day if its skill does not say, and thirty days at
-/// most.
+/// Time allowed to complete an accepted step: 1 day by default, and at most 30 days.
 pub const ACCEPTED_MS_DEFAULT: u64 = 24 * 60 * 60 * 1000;
 pub const ACCEPTED_MS_MAX: u64 = 30 * ACCEPTED_MS_DEFAULT;
 
-/// A worker's reply that the effect has happened.
+/// A worker's success response.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Returned {
     pub output: Value,
     /// The tool's result in its own protocol.
     pub native: Option<Value>,
-    /// True if the step completes even if the output deviates from its schema.
+    /// Whether the step completes even if the output violates its schema.
     pub keep_invalid_output: bool,
 }
 
@@ -56,7 +55,7 @@ pub struct Returned {
 pub struct Success {
     pub output: Value,
     pub native: Option<Value>,
-    /// Where the output deviates from its schema.
+    /// The schema violations in the output.
     pub deviations: Vec<Finding>,
 }
 
@@ -71,7 +70,7 @@ impl From<Value> for Returned {
 }
 
 impl Outcome {
-    /// A success with an output that needs no validation.
+    /// Creates a success whose output needs no validation.
     pub const fn completed(output: Value) -> Self {
         Self::Completed(Success {
             output,
@@ -80,8 +79,8 @@ impl Outcome {
         })
     }
 
-    /// Validates an output against the action's schema. An invalid one is a failure, unless the worker
-    /// asked to keep it.
+    /// Validates an output against the action's schema. An invalid output is a failure unless the worker requested
+    /// that it be kept.
     pub fn of_output(
         rules: Rules,
         skill: Option<&InstalledSkill>,
@@ -103,9 +102,9 @@ impl Outcome {
         let values = || std::iter::once(&output).chain(&native);
         let most = rules.sizes().step_memory;
         if values().map(binding::weight).sum::<usize>() > most {
-            return invalid(format!("it takes more than {most} bytes of memory"));
+            return invalid(format!("the output uses more than {most} bytes of memory"));
         }
-        // Short numbers take more room in an event than in JSON.
+        // Short numbers take more space in an event than in JSON.
         let bytes = values().map(binding::size).sum();
         if bytes > RESULT_BYTES_MAX {
             return Self::Failed(Failure::result_too_large(bytes));
@@ -140,7 +139,7 @@ impl Outcome {
         })
     }
 
-    /// Converts a report from outside into an outcome.
+    /// Converts an external report into an outcome.
     pub(super) fn of_report(
         rules: Rules,
         report: &StepReported,
@@ -170,8 +169,8 @@ impl Outcome {
     }
 }
 
-/// Returns the code that a worker gave. `FACTS_CHANGED` is replaced, because a worker cannot say
-/// that nothing was sent.
+/// Returns the error code to record for a worker's failure. `FACTS_CHANGED` is reserved, because it implies that
+/// nothing was sent.
 pub fn workers_code(code: &str) -> &str {
     if code == FACTS_CHANGED {
         "FAILED"
@@ -180,14 +179,14 @@ pub fn workers_code(code: &str) -> &str {
     }
 }
 
-/// The code of an output that does not match its schema, and of each deviation in one that is kept.
+/// The code for an output that violates its schema, and for each violation in an output that is kept.
 const OUTPUT_INVALID: &str = "OUTPUT_INVALID";
 
 fn clipped(message: &str) -> String {
     message.chars().take(MESSAGE_CHARS_MAX).collect()
 }
 
-/// The longest code and message of a failure that are kept, in characters.
+/// Maximum stored length of a failure's code and message, in characters.
 pub const CODE_CHARS_MAX: usize = 64;
 pub const MESSAGE_CHARS_MAX: usize = 1000;
 
@@ -198,16 +197,16 @@ pub struct Failure {
     pub message: Option<String>,
     pub retryable: bool,
     pub outcome: EffectOutcome,
-    /// Set if the call reached no worker, or no tool.
+    /// Whether the call failed to reach a worker or its tool.
     pub unsent: bool,
-    /// The worker's request to wait for its tool.
+    /// The worker's request to wait until its tool is available.
     pub unavailable: Option<Unavailable>,
     /// The tool's error in its own protocol.
     pub native: Option<Value>,
 }
 
 impl Failure {
-    /// A failure that the control plane found itself, and that another attempt would not fix.
+    /// Creates a non-retryable failure that the control plane detected itself.
     pub fn permanent(code: &str, message: &str, outcome: EffectOutcome) -> Self {
         Self {
             code: code.to_owned(),
@@ -220,19 +219,20 @@ impl Failure {
         }
     }
 
-    /// A reply that cannot be stored. The effect may have happened.
+    /// Creates the failure for a response that is too large to store. The outcome is unknown.
     pub fn result_too_large(bytes: usize) -> Self {
         let message = format!(
-            "the result has {bytes} bytes, and the limit is {RESULT_BYTES_MAX}: request less data, or return a link to it"
+            "the result is {bytes} bytes, which exceeds the limit of {RESULT_BYTES_MAX}: request less data, \
+             or return a link to it"
         );
         Self::permanent("RESULT_TOO_LARGE", &message, EffectOutcome::Unknown)
     }
 
-    /// No answer in time: the effect may have happened.
+    /// Creates the failure for a timeout. The outcome is unknown.
     pub fn timed_out() -> Self {
         Self {
             code: "TIMEOUT".to_owned(),
-            message: Some("no answer within the time of the step".to_owned()),
+            message: Some("the step timed out waiting for a response".to_owned()),
             retryable: true,
             outcome: EffectOutcome::Unknown,
             unsent: false,
@@ -241,11 +241,11 @@ impl Failure {
         }
     }
 
-    /// Nobody sent the message that the step waits for.
+    /// Creates the failure for a signal that never arrived.
     pub(super) fn no_signal() -> Self {
         Self {
             code: "NO_SIGNAL".to_owned(),
-            message: Some("the message that it waits for did not come in time".to_owned()),
+            message: Some("the step timed out waiting for its signal".to_owned()),
             retryable: false,
             outcome: EffectOutcome::NotDone,
             unsent: false,
@@ -254,33 +254,32 @@ impl Failure {
         }
     }
 
-    /// The process that made the call is gone, and its answer with it.
+    /// Creates the failure for a call whose response was lost because the calling process exited.
     pub(super) fn call_lost() -> Self {
         Self {
             code: CALL_LOST.to_owned(),
-            message: Some("the process that made the call ended before the answer came".to_owned()),
+            message: Some("the calling process exited before the response arrived".to_owned()),
             ..Self::timed_out()
         }
     }
 }
 
-/// The reason why a result is not stored: it comes too late, or belongs to no attempt. Such results
-/// are only counted.
+/// The reason why a result is discarded: it arrived too late, or matches no attempt. Such results are only counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
     #[error("the step was never started")]
     NeverStarted,
-    #[error("the step has ended before")]
+    #[error("the step has already finished")]
     AlreadyEnded,
-    #[error("a later attempt is under way, and this one failed")]
+    #[error("the attempt was superseded by a later one")]
     Superseded,
-    #[error("it was reported that the step is done")]
+    #[error("the step was already reported as completed")]
     Reported,
 }
 
-/// Returns the event for the outcome of attempt `number` of `step`. The first end that is stored
-/// for a step's key counts. A success counts for any attempt, and even after the end of the run if
-/// the effect may have happened. A failure counts only for the attempt under way.
+/// Returns the event for the outcome of attempt `number` of `step`. The first result stored for a step's key wins.
+/// A success is accepted for any attempt, even after the run has finished if the outcome was unknown. A failure is
+/// accepted only for the current attempt.
 pub fn end(
     state: &Execution,
     step: &StepId,
@@ -322,7 +321,7 @@ pub fn end(
     ended(known, run, plan_step, current, number, outcome, now)
 }
 
-/// Does the same as [`end`] for a step that is known to exist.
+/// Like [`end`], for a step that is known to exist.
 pub(super) fn ended(
     known: &Known,
     run: &Run,
@@ -343,8 +342,8 @@ pub(super) fn ended(
         | (StepState::Failed { .. }, Outcome::Failed(_) | Outcome::Accepted { .. }) => {
             Err(Refused::AlreadyEnded)
         }
-        // A success spares a waiting step its next attempt. For a failed step it settles whether
-        // the effect happened.
+        // A late success makes a waiting step's next attempt unnecessary. For a failed step, it resolves the
+        // unknown outcome.
         (
             StepState::Started(_)
             | StepState::Accepted { .. }
@@ -361,7 +360,7 @@ pub(super) fn ended(
                 Err(Refused::Superseded)
             }
         }
-        // The step is accepted already, or waits for another attempt.
+        // The step is already accepted, or is waiting for another attempt.
         (
             StepState::Accepted { .. }
             | StepState::RetryWait { .. }
@@ -426,7 +425,7 @@ fn accepted(
     .into()
 }
 
-/// Records a failed attempt, and schedules the next one if that is allowed and tries are left.
+/// Records a failed attempt, and schedules a retry if one is allowed and attempts remain.
 pub(super) fn failed(
     known: &Known,
     run: &Run,
@@ -437,17 +436,17 @@ pub(super) fn failed(
     now: Timestamp,
 ) -> Event {
     let look = next_look(known, step, state, failure.unavailable, now);
-    // Once the wait for a tool is over, the failure counts like any other.
+    // Once the wait for a tool has expired, the failure counts like any other.
     let awaits_tool = failure.unsent && failure.unavailable.is_some() && look.is_some();
     let awaits_worker = failure.unsent && failure.unavailable.is_none();
     let unsent = (awaits_tool || awaits_worker) && known.rules.wait_for_workers();
-    // A full history has room for one attempt to undo each step.
+    // Once the history is full, each compensation step gets only one attempt.
     let is_full = step.undoes.is_some() && known.head.version >= known.rules.events_max();
     let next_attempt_at = if !known.moves(state) || !(failure.retryable || awaits_tool) || is_full {
         None
     } else if failure.outcome == EffectOutcome::Unknown && run.asks_before_repeat(step, known.rules)
     {
-        // Only a person may decide on another attempt.
+        // Another attempt requires operator confirmation.
         None
     } else if unsent {
         look
@@ -477,22 +476,21 @@ pub(super) fn failed(
     .into()
 }
 
-/// The time that a step waits for a missing worker: a quarter of an hour, or its own time limit if
-/// that is longer. This is enough to restart a worker, to deploy its next version or to wake an
-/// operator, and an approval that was given is not lost. Nothing is sent in the meantime, so the
-/// step may be tried again whatever its effect.
+/// How long a step waits for a worker to connect: 15 minutes, or the step's timeout if that is longer. This is
+/// enough to restart a worker, deploy a new version or page an operator without losing an approval. Nothing is sent
+/// in the meantime, so the step can be retried regardless of its effect.
 pub const WORKER_AWAITED_MS: u64 = 15 * 60 * 1000;
 
-/// Shortest and longest interval between two looks for a missing worker, so that it is found within
-/// seconds after its return. Each look stores two events. The longest interval therefore grows for
-/// a step that may wait long, so that it fits at most [`LOOKS_MAX`] times into the wait.
+/// Minimum and maximum interval between polls for a missing worker, so that it is detected within seconds of
+/// reconnecting. Each poll stores two events, so for long waits the maximum grows to the wait divided by
+/// [`LOOKS_MAX`].
 const LOOK_MS_MIN: u64 = 1_000;
 const LOOK_MS_MAX: u64 = 10_000;
 const LOOKS_MAX: u64 = 100;
 
-/// Returns the time of the next call to a missing worker or an unavailable tool: after a quarter of the
-/// time waited so far, so that a short absence is soon over. Returns `None` once the step has waited long
-/// enough, or if the tool requests a pause beyond that.
+/// Returns the time of the next call to a missing worker or unavailable tool. The interval is a quarter of the time
+/// waited so far, so short outages recover quickly. Returns `None` once the wait has expired, or if the tool
+/// requests a delay beyond that.
 fn next_look(
     known: &Known,
     step: &PlanStep,
@@ -512,8 +510,8 @@ fn next_look(
     Some(now.plus_ms(jittered(interval, state.attempts, &key).clamp(pause, left)))
 }
 
-/// Returns the delay before the next try. It doubles with every try up to the cap. The upper half
-/// is jitter, drawn from the step's key so that deciding again gives the same delay.
+/// Returns the delay before the next try: exponential backoff up to the cap, with jitter in the upper half. The
+/// jitter is derived from the step's key, so the decision is deterministic.
 fn backoff_ms(retry: &RetryPolicy, tries: u32, key: &Digest) -> u64 {
     let doubled = retry.backoff_ms.saturating_mul(
         1_u64
