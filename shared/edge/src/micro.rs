@@ -1,15 +1,15 @@
-//! The operations over NATS, by request and reply on `cp.api.<workspace>.<principal>.<operation>`.
-//! They can be discovered and monitored like other NATS micro-services.
+//! Serves operations over NATS request-reply on `cp.api.<workspace>.<principal>.<operation>`. They can be
+//! discovered and monitored like any other NATS microservice.
 //!
-//! INVARIANT: the broker lets a user publish only below its own `cp.api.<workspace>.<principal>.`,
-//! so the subject identifies the caller. A broker without passwords gives no such guarantee, and
-//! the endpoints are not served there.
+//! INVARIANT: the broker allows a user to publish only under its own `cp.api.<workspace>.<principal>.` prefix, so
+//! the subject identifies the caller. A broker without authentication cannot guarantee this, so the endpoints are
+//! not served on one.
 //!
-//! Requests use the same routes as over HTTP, so that both have the same handlers, limits and
-//! answers. The HTTP status of an answer is in the header `Cp-Status`. A refusal is the same problem
-//! document, and has the additional headers `Nats-Service-Error` and `Nats-Service-Error-Code`.
+//! Requests go through the HTTP routes, so both transports share handlers, limits and responses. The HTTP status of
+//! a response is in the `Cp-Status` header. An error response contains the same problem document as over HTTP, plus
+//! the headers `Nats-Service-Error` and `Nats-Service-Error-Code`.
 //!
-//! * [`discovery`]: the answers to `nats micro ls` and `nats micro stats`
+//! * [`discovery`]: responses to `nats micro ls` and `nats micro stats`
 
 mod discovery;
 
@@ -49,22 +49,22 @@ use crate::http::{
     refusal::Refusing,
 };
 
-/// The header with the HTTP status of an answer.
+/// The header that contains the HTTP status of a response.
 pub const STATUS: &str = "Cp-Status";
 
 const ERROR: &str = "Nats-Service-Error";
 const ERROR_CODE: &str = "Nats-Service-Error-Code";
 
-/// The delay before a lost connection is opened again.
+/// The delay before reconnecting after the connection is lost.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// The time that running requests have to finish when the service stops, the same as over HTTP.
+/// The grace period for in-flight requests at shutdown, the same as for HTTP.
 const DRAIN_WITHIN: Duration = Duration::from_secs(2);
 
-/// The space reserved for the headers of an answer. It is ample for the few that there are.
+/// The space reserved for response headers. Ample for the few that are sent.
 const HEADERS_BYTES_MAX: usize = 8 * 1024;
 
-/// The headers of a request that are read. No credential is among them.
+/// The request headers that are read. None of them is a credential.
 static HEADERS_READ: [HeaderName; 5] = [
     header::CONTENT_TYPE,
     header::CONTENT_ENCODING,
@@ -73,7 +73,7 @@ static HEADERS_READ: [HeaderName; 5] = [
     HeaderName::from_static("tracestate"),
 ];
 
-/// The headers of an HTTP answer that are useful over NATS too.
+/// The HTTP response headers that are forwarded over NATS.
 const HEADERS_KEPT: [HeaderName; 4] = [
     header::CONTENT_TYPE,
     header::ETAG,
@@ -81,10 +81,10 @@ const HEADERS_KEPT: [HeaderName; 4] = [
     header::RETRY_AFTER,
 ];
 
-/// Serves either the commands or the queries until shutdown. Without `options` it serves nothing and waits.
+/// Serves either the commands or the queries until shutdown. If `options` is `None`, only waits for shutdown.
 ///
-/// The connection is separate from that of the log. If a caller's input breaks the NATS client, the
-/// process keeps its access to the log, and this connection is opened again.
+/// Uses a separate connection from the log's. If a caller's input breaks the NATS client, the process keeps its
+/// access to the log and reopens this connection.
 pub async fn run(
     options: Option<ConnectOptions>,
     host: Arc<Host>,
@@ -99,8 +99,8 @@ pub async fn run(
     loop {
         match serve(&options, &host, &door, &routes, kind).await {
             Ok(()) if host.shutdown.is_cancelled() => return Ok(()),
-            Ok(()) => tracing::error!("the connection for operations over NATS has ended"),
-            Err(error) => tracing::error!("operations are not served over NATS: {error:#}"),
+            Ok(()) => tracing::error!("the NATS API connection was closed"),
+            Err(error) => tracing::error!("cannot serve operations over NATS: {error:#}"),
         }
         tokio::select! {
             () = host.shutdown.cancelled() => return Ok(()),
@@ -119,7 +119,7 @@ async fn serve(
     let journal = JetStreamJournal::connect(options).await?;
     anyhow::ensure!(
         journal.has_users(),
-        "this broker asks nobody for a password, so a subject does not say who asks"
+        "the broker does not require authentication, so a subject cannot identify the caller"
     );
     let journal: Arc<dyn Journal> = Arc::new(journal);
     let serving = open(
@@ -134,8 +134,8 @@ async fn serve(
     Ok(())
 }
 
-/// Subscribes to the commands or the queries. The returned future serves them until shutdown.
-/// `routes` must have them at `POST /v1/<operation>`.
+/// Subscribes to the commands or the queries. The returned future serves them until shutdown. `routes` must handle
+/// them at `POST /v1/<operation>`.
 pub async fn open(
     host: Arc<Host>,
     journal: Arc<dyn Journal>,
@@ -162,7 +162,7 @@ pub async fn open(
         serving.push(Arc::clone(&api).answer_all(number, requests));
     }
     let answering = discovery::answer_all(&host, journal.as_ref(), &statistics).await?;
-    tracing::info!(endpoints = serving.len(), "serves operations over NATS");
+    tracing::info!(endpoints = serving.len(), "serving operations over NATS");
     Ok(async move {
         tokio::select! {
             _ = join_all(serving) => {}
@@ -179,8 +179,8 @@ struct Api {
 }
 
 impl Api {
-    /// Answers requests until shutdown, or until the connection is closed. The door limits the
-    /// number of concurrent requests.
+    /// Handles requests until shutdown or until the connection closes. Admission control limits the number of
+    /// concurrent requests.
     async fn answer_all(self: Arc<Self>, endpoint: usize, mut requests: Box<dyn Requests>) {
         let mut answering = JoinSet::new();
         loop {
@@ -194,7 +194,7 @@ impl Api {
             let api = Arc::clone(&self);
             answering.spawn(async move { api.answer(endpoint, request).await });
         }
-        // Requests that have already arrived are answered too, because no other process has received them.
+        // Also handle requests that have already arrived, because no other process received them.
         requests.drain().await;
         let ended = async {
             while let Some(request) = requests.next().await {
@@ -204,22 +204,22 @@ impl Api {
             while answering.join_next().await.is_some() {}
         };
         if timeout(DRAIN_WITHIN, ended).await.is_err() {
-            tracing::info!("requests are given up that have not ended in time");
+            tracing::info!("aborting requests that did not finish within the grace period");
         }
     }
 
     async fn answer(&self, endpoint: usize, mut request: Incoming) {
         let began = Instant::now();
-        // INVARIANT: only callers with an account of their own are answered. The broker vouches for
-        // that account, and the answer goes across to it. A request from within the services'
-        // account could name any subject for replies: the broker's own answers could reach other
-        // services as requests, and answers sent here could be stored in the log.
+        // INVARIANT: only callers in a separate NATS account are served. The broker authenticates that account and
+        // routes the response across to it. A request from within the services' account could specify any reply
+        // subject, so the broker's own responses could reach other services as requests, and responses sent here
+        // could be stored in the log.
         let to = request.reply.as_deref().unwrap_or_default();
         if !to.starts_with(ACROSS_ACCOUNTS) {
             tracing::warn!(
                 subject = request.subject,
                 reply = to,
-                "not carried out: asked within the account of the services, or without a reply"
+                "ignoring a request that came from the services' own account or has no reply subject"
             );
             return;
         }
@@ -242,13 +242,13 @@ impl Api {
         let error = answer.header(ERROR).map(str::to_owned);
         self.statistics.count(endpoint, began.elapsed(), error);
         if let Err(error) = request.respond(answer).await {
-            tracing::debug!(reason = chain(&error), "an answer was not sent");
+            tracing::debug!(reason = chain(&error), "cannot send the response");
         }
     }
 
-    /// Builds the HTTP request that corresponds to a message, from the principal that the subject names.
+    /// Converts a message to an HTTP request from the principal named in its subject.
     fn asked(&self, request: &mut Incoming) -> Result<Request<Body>, Problem> {
-        let nothing = || Problem::new(Code::NotFound, "the subject names no operation");
+        let nothing = || Problem::new(Code::NotFound, "the subject does not match any operation");
         let (workspace, principal, operation) = parts(&request.subject).ok_or_else(nothing)?;
         let mut asked = Request::post(format!("{PREFIX}{operation}"))
             .body(Body::empty())
@@ -258,8 +258,7 @@ impl Api {
         *asked.body_mut() = Body::from(mem::take(&mut request.payload));
         let vouched = self.door.named(&workspace, &principal).ok_or_else(|| {
             let detail = format!(
-                "`{principal}` of workspace `{workspace}` has no credential that is valid: ask \
-                 who administers them"
+                "`{principal}` has no valid credential in workspace `{workspace}`: contact your administrator"
             );
             Refusing::of(&asked).complete(Problem::new(Code::Unauthenticated, detail))
         })?;
@@ -277,11 +276,11 @@ fn parts(subject: &str) -> Option<(WorkspaceId, PrincipalId, &str)> {
     Some((workspace.parse().ok()?, principal.parse().ok()?, operation))
 }
 
-/// Reads the known headers of a request. The default content type is JSON.
+/// Reads the recognized request headers. The content type defaults to JSON.
 fn headers(request: &mut Incoming) -> Result<HeaderMap, Problem> {
     let refused = |why: &str| Problem::new(Code::InvalidInput, why);
     if request.too_many_headers {
-        return Err(refused("a request has at most 64 headers"));
+        return Err(refused("the request exceeds the limit of 64 headers"));
     }
     let mut headers = HeaderMap::new();
     for (name, value) in mem::take(&mut request.headers) {
@@ -289,8 +288,9 @@ fn headers(request: &mut Incoming) -> Result<HeaderMap, Problem> {
             .iter()
             .find(|kept| name.eq_ignore_ascii_case(kept.as_str()));
         let Some(kept) = kept else { continue };
-        let value = HeaderValue::try_from(value)
-            .map_err(|_| refused("a header holds what HTTP does not allow"))?;
+        let value = HeaderValue::try_from(value).map_err(|_| {
+            refused("a header value contains characters that are not valid in HTTP")
+        })?;
         headers.append(kept.clone(), value);
     }
     headers.insert(header::CONTENT_LENGTH, request.payload.len().into());
@@ -334,7 +334,7 @@ fn refusal(problem: &Problem) -> Reply {
     }
 }
 
-/// A one-line summary, for clients that show nothing else of a refusal.
+/// Returns a one-line summary for clients that display only the error header.
 fn said(problem: &Problem) -> String {
     format!("{}: {}", problem.code, problem.title)
 }

@@ -1,14 +1,14 @@
-//! Authentication of callers by bearer tokens. Each token in the file is the credential of one principal
-//! in one workspace. Tokens signed by identity providers are accepted too: see [`crate::identity`].
+//! Authenticates callers with bearer tokens. Each token in the principals file is the credential of one principal
+//! in one workspace. Tokens signed by identity providers are also accepted. See [`crate::identity`].
 //!
-//! The file holds SHA-256 hashes, so a reader of the file cannot call. A slow hash would cost time
-//! and add nothing, because a token is at least 32 random bytes, which cannot be guessed.
+//! The file stores only SHA-256 hashes, so read access to it does not grant API access. A slow hash would add
+//! latency without adding security, because a token has at least 32 random bytes and cannot be guessed.
 //!
-//! If the file is missing, empty or removed, every caller is refused, and the log says so.
+//! If the file is missing, empty or deleted, every caller is rejected and an error is logged.
 //!
-//! * [`given`]: the grants that a principal can be given
-//! * [`sessions`]: browsers in which somebody has signed in
-//! * [`voters`]: the people who could give the votes that policies ask for
+//! * [`given`]: the grants that can be assigned to a principal
+//! * [`sessions`]: signed-in browser sessions
+//! * [`voters`]: checks that policies have enough eligible approvers
 
 use std::{
     borrow::Cow,
@@ -44,18 +44,18 @@ pub mod given;
 mod sessions;
 pub mod voters;
 
-/// The minimum length of a token. 32 bytes are longer than this in every text encoding.
+/// The minimum token length. Every text encoding of 32 bytes is longer than this.
 const TOKEN_CHARS_MIN: usize = 32;
 
 /// An authenticated caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Principal {
     pub actor: Actor,
-    /// The workspace of the credential. The request has no influence on it.
+    /// The credential's workspace. The request cannot change it.
     pub workspace: WorkspaceId,
 }
 
-/// The file of principals.
+/// The principals file.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Document {
@@ -63,7 +63,7 @@ pub struct Document {
 }
 
 impl Document {
-    /// Parses the text, with roles and grants as written. `from` names the source in errors.
+    /// Parses the file content without expanding roles. `from` identifies the source in errors.
     pub fn parse(text: &str, from: &str) -> Result<Self, PrincipalsError> {
         if text.trim().is_empty() {
             return Ok(Self::default());
@@ -84,21 +84,21 @@ impl Document {
         }
     }
 
-    /// The workspaces of all principals in the file.
+    /// Returns the workspaces of all principals in the file.
     pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
         let workspaces = self.principals.iter().map(|held| &held.workspace);
         workspaces.cloned().collect()
     }
 
-    /// Reads the file, with the grants that each credential really has. A missing or empty file
-    /// holds no principals, and a faulty one is an error.
+    /// Reads the file and computes each credential's effective grants. A missing or empty file has no principals.
+    /// An invalid file is an error.
     pub fn read(path: &Path) -> Result<Self, PrincipalsError> {
         Ok(Self {
             principals: read(path)?,
         })
     }
 
-    /// Reads the file like [`Self::read`], but with roles and grants as written.
+    /// Like [`Self::read`], but returns roles and grants as written.
     pub fn read_as_written(path: &Path) -> Result<Self, PrincipalsError> {
         Ok(Self {
             principals: written(path)?,
@@ -106,8 +106,7 @@ impl Document {
     }
 }
 
-/// A token and its principal. A principal may have several tokens, so that they can be replaced one
-/// at a time.
+/// A token and its principal. A principal may have several tokens so that they can be rotated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Credential {
@@ -115,10 +114,10 @@ pub struct Credential {
     #[serde(rename = "type")]
     pub kind: ActorType,
     pub workspace: WorkspaceId,
-    /// The roles. The grants that they stand for are added to `grants`.
+    /// The roles, whose grants are added to `grants`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub roles: BTreeSet<Role>,
-    /// Grants of the registry, and any others that policies name as approvers.
+    /// Grants from the registry, and custom grants that policies require of approvers.
     pub grants: BTreeSet<String>,
     /// The hash of the token, from [`token_hash`].
     pub token_hash: Digest,
@@ -126,51 +125,51 @@ pub struct Credential {
     pub not_after: Option<Timestamp>,
 }
 
-/// Writes 32 random bytes as a token, in the form that callers send.
+/// Encodes 32 random bytes as a bearer token.
 pub fn token(random: [u8; 32]) -> String {
     Digest::from_bytes(random).to_string()
 }
 
-/// The hash that the file holds for a token.
+/// Returns the hash that the file stores for a token.
 pub fn token_hash(token: &str) -> Digest {
     Digest::of(token.as_bytes())
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum PrincipalsError {
-    #[error("cannot read the principals in `{path}`")]
+    #[error("cannot read the principals file `{path}`")]
     Unreadable {
         path: String,
         #[source]
         source: io::Error,
     },
-    #[error("the principals in `{path}` are not as they should be")]
+    #[error("invalid principals file `{path}`")]
     Malformed {
         path: String,
         #[source]
         source: serde_json::Error,
     },
-    #[error("the principals in `{path}` contradict each other: {}", faults.join("; "))]
+    #[error("conflicting principals in `{path}`: {}", faults.join("; "))]
     Contradictory { path: String, faults: Vec<String> },
 }
 
-/// The reason why a caller is refused.
+/// Why authentication failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Unauthenticated {
-    #[error("there is no `Authorization` header: send `Authorization: Bearer <token>`")]
+    #[error("missing `Authorization` header: send `Authorization: Bearer <token>`")]
     Missing,
-    #[error("the `Authorization` header is not one `Bearer <token>`")]
+    #[error("malformed `Authorization` header: expected exactly one `Bearer <token>`")]
     Malformed,
-    #[error("the token is not known")]
+    #[error("unknown token")]
     Unknown,
-    #[error("the token has expired: ask for a new one")]
+    #[error("the token has expired: request a new one")]
     Expired,
     #[error("{0}")]
     Invalid(Invalid),
 }
 
 impl Unauthenticated {
-    /// Returns `true` if the caller sent a token and it is invalid.
+    /// Returns `true` if the caller sent a token and it was rejected.
     pub fn is_of_token(self) -> bool {
         match self {
             Self::Missing | Self::Malformed => false,
@@ -180,7 +179,7 @@ impl Unauthenticated {
 }
 
 impl Unauthenticated {
-    /// The time after which a retry makes sense. Present only if the token could not be verified for now.
+    /// Returns the retry delay if the token temporarily could not be verified.
     pub fn again_after(self) -> Option<Duration> {
         match self {
             Self::Invalid(Invalid::NoKeys { again_seconds }) => {
@@ -224,24 +223,27 @@ impl Principal {
     }
 }
 
-/// The principals of the file, which is read again when it changes, and those of identity providers.
+/// The principals from the file, which is reloaded when it changes, and from identity providers.
 pub struct Principals {
     path: Option<PathBuf>,
     watched: Watched<Vec<Credential>>,
     providers: Option<Providers>,
-    /// Opens the sessions of those for whom a provider vouches.
+    /// The keys for the sessions of users authenticated by a provider.
     seal: Option<Seal>,
 }
 
 impl Principals {
-    /// Reads the file. A missing or empty file means that there are no principals, and a faulty one
-    /// is an error.
+    /// Loads the file. A missing or empty file has no principals. An invalid file is an error.
     pub fn load(path: Option<&Path>) -> Result<Self, PrincipalsError> {
         let paths = path.map(Path::to_owned).into_iter().collect();
-        let watched = Watched::load("the principals stay", paths, || match path {
-            Some(path) => read(path),
-            None => Ok(Vec::new()),
-        })?;
+        let watched = Watched::load(
+            "the principals could not be reloaded and stay",
+            paths,
+            || match path {
+                Some(path) => read(path),
+                None => Ok(Vec::new()),
+            },
+        )?;
         Ok(Self {
             path: path.map(Path::to_owned),
             watched,
@@ -250,8 +252,8 @@ impl Principals {
         })
     }
 
-    /// Loads the configured sources: the file of principals, and the identity providers. Without
-    /// any, every caller is refused, and the log says so.
+    /// Loads the configured principals file and identity providers. If there are neither principals nor providers,
+    /// every caller is rejected and an error is logged.
     pub fn configured(config: &Config) -> anyhow::Result<Self> {
         let providers = config.identity_providers_file.as_deref();
         let seal = config.session_key.as_ref().map(Seal::of).transpose();
@@ -263,8 +265,8 @@ impl Principals {
         let sign_ins = principals.providers.as_ref().map(Providers::sign_ins);
         anyhow::ensure!(
             principals.seal.is_some() || sign_ins.is_none_or(|names| names.is_empty()),
-            "people are to sign in at an identity provider, and nothing seals their sessions: set `{}` to a \
-             file with the same key for intake and the projector, such as from `openssl rand -hex 32`",
+            "sign-in through an identity provider requires a session key: set `{}` to a file containing the \
+             same key for intake and the projector, generated for example with `openssl rand -hex 32`",
             names::SESSION_KEY_FILE
         );
         if principals.providers.is_none() {
@@ -273,7 +275,7 @@ impl Principals {
         Ok(principals)
     }
 
-    /// The principals of a document that comes from no file and does not change.
+    /// Creates a fixed set of principals from an in-memory document.
     pub fn of(document: Document) -> Self {
         let credentials = document.principals.into_iter();
         let credentials = credentials.map(with_roles).map(without_forbidden);
@@ -285,7 +287,7 @@ impl Principals {
         }
     }
 
-    /// Returns the principal whose token the request carries. A provider's keys may have to be fetched first.
+    /// Authenticates the request's token and returns its principal. May fetch a provider's keys.
     pub async fn authenticate(
         &self,
         headers: &HeaderMap,
@@ -296,7 +298,7 @@ impl Principals {
         }
         let token = &*sent(headers)?;
         let credentials = self.current();
-        // A longer text cannot be a token of the file, and is not worth hashing.
+        // A longer string cannot be a token from the file, so skip hashing it.
         let hash = (token.len() <= identity::TOKEN_BYTES_MAX).then(|| token_hash(token));
         let Some(found) = hash.and_then(|hash| find(&credentials, &hash)) else {
             return self.authenticate_signed(token, now).await;
@@ -336,7 +338,7 @@ impl Principals {
         self.seal.as_ref()
     }
 
-    /// Refuses a principal of a provider who is known by other tokens.
+    /// Rejects a provider's principal if the principals file defines the same ID in that workspace.
     fn foreign(
         &self,
         providers: &Providers,
@@ -354,8 +356,8 @@ impl Principals {
         Ok(principal)
     }
 
-    /// The principal that the broker has authenticated under this name. It has the grants of its
-    /// unexpired credentials. Without such a credential there is no principal.
+    /// Returns the principal for an identity that the broker has authenticated, with the grants of its unexpired
+    /// credentials. Returns `None` if it has no such credential.
     pub fn named(
         &self,
         workspace: &WorkspaceId,
@@ -380,18 +382,18 @@ impl Principals {
         })
     }
 
-    /// The workspaces of the principals in the file. Only these principals may be known to the broker.
+    /// Returns the workspaces of the principals in the file. Only these principals can have a broker identity.
     pub fn workspaces(&self) -> BTreeSet<WorkspaceId> {
         let credentials = self.current();
         let workspaces = credentials.iter().map(|held| &held.workspace);
         workspaces.cloned().collect()
     }
 
-    /// Returns the actor of a request by `principal` that names `named` as its author.
+    /// Returns the actor for a request that `principal` makes in the name of `named`.
     ///
-    /// With the grant `act-as` this may be somebody else. The actor then has only the grants that
-    /// both hold: a principal lends its name and never its grants. A name that is not in the file
-    /// stands for a user without grants.
+    /// Acting as someone else requires the `act-as` grant. The actor then has only the grants that both principals
+    /// hold, so acting as someone never adds permissions. A name that is not in the file is treated as a user
+    /// without grants.
     pub fn acting(
         &self,
         principal: &Principal,
@@ -405,7 +407,7 @@ impl Principals {
             return Err(Problem::new(
                 Code::ActorMismatch,
                 format!(
-                    "the credential is that of `{}`: name no one else, or get the grant `act-as`",
+                    "the credential belongs to `{}`: acting as another principal requires the `act-as` grant",
                     principal.actor.id
                 ),
             ));
@@ -422,10 +424,10 @@ impl Principals {
         Ok(Actor {
             via: Some(principal.actor.id.clone()),
             kind: if principal.actor.kind == ActorType::Agent {
-                // An agent does not become a person by using a person's name.
+                // An agent remains an agent when it acts as a user.
                 ActorType::Agent
             } else {
-                // The type of an expired credential still holds.
+                // The principal type applies even if the credential has expired.
                 theirs.first().map_or(ActorType::User, |held| held.kind)
             },
             id: named.clone(),
@@ -447,7 +449,7 @@ impl Principals {
     }
 }
 
-/// Compares the hash with all credentials, even after a match, so that the time taken reveals nothing.
+/// Finds the credential with this hash in constant time, by comparing against every credential even after a match.
 fn find<'a>(credentials: &'a [Credential], hash: &Digest) -> Option<&'a Credential> {
     let mut index = 0_u64;
     let mut found = Choice::from(0);
@@ -463,7 +465,7 @@ fn find<'a>(credentials: &'a [Credential], hash: &Digest) -> Option<&'a Credenti
     }
 }
 
-/// The token of a request: that of its header, or else that of the browser's session.
+/// Returns the token from the `Authorization` header, or else from the session cookie.
 fn sent(headers: &HeaderMap) -> Result<Cow<'_, str>, Unauthenticated> {
     if headers.contains_key(AUTHORIZATION) {
         return bearer(headers).map(Cow::Borrowed);
@@ -475,7 +477,7 @@ fn sent(headers: &HeaderMap) -> Result<Cow<'_, str>, Unauthenticated> {
     Ok(Cow::Owned(token))
 }
 
-/// The token in the header of a request, whether valid or not.
+/// Returns the bearer token from the `Authorization` header, without authenticating it.
 pub fn bearer(headers: &HeaderMap) -> Result<&str, Unauthenticated> {
     let mut values = headers.get_all(AUTHORIZATION).iter();
     let value = values.next().ok_or(Unauthenticated::Missing)?;
@@ -527,7 +529,7 @@ fn written(path: &Path) -> Result<Vec<Credential>, PrincipalsError> {
     Ok(Document::parse(&file.json, &shown())?.principals)
 }
 
-/// Adds the grants that the credential's roles stand for.
+/// Expands the credential's roles into grants.
 fn with_roles(mut held: Credential) -> Credential {
     let granted = held
         .roles
@@ -551,7 +553,7 @@ fn contradictions(credentials: &[Credential]) -> Vec<String> {
             .or_insert(held.kind);
         if kind != held.kind {
             faults.push(format!(
-                "`{}` has two types in `{}`",
+                "`{}` has two different types in workspace `{}`",
                 held.id, held.workspace
             ));
         }
@@ -559,14 +561,14 @@ fn contradictions(credentials: &[Credential]) -> Vec<String> {
     faults
 }
 
-/// Removes grants that a principal of this type may not hold, and logs each.
+/// Removes and logs the grants that a principal of this type may not hold.
 fn without_forbidden(mut held: Credential) -> Credential {
     for grant in Grant::ALL {
         if !grant.may_be_held_by(held.kind) && held.grants.remove(grant.as_str()) {
             tracing::warn!(
                 principal = %held.id,
                 workspace = %held.workspace,
-                "the grant `{grant}` is ignored: no agent may hold it; take it out of the file"
+                "ignoring grant `{grant}` because agents may not hold it; remove it from the file"
             );
         }
     }
@@ -578,8 +580,7 @@ fn warn_of_nobody(path: Option<&Path>, credentials: &[Credential]) {
         let from = path.map_or_else(|| "(no file)".to_owned(), |path| path.display().to_string());
         tracing::error!(
             file = from,
-            "no principals are configured: every request is refused; name them in a file and set \
-             `{}`",
+            "no principals are configured, so every request is rejected; add them to a file and set `{}`",
             names::PRINCIPALS_FILE
         );
     }

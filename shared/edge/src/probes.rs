@@ -1,5 +1,5 @@
-//! Endpoints for operators: `/healthz` tells whether the process runs, `/readyz` whether it can do its work,
-//! and `/metrics` returns its metrics. They need no credential, and no answer names anything of a workspace.
+//! Endpoints for operators: `/healthz` reports liveness, `/readyz` reports readiness, and `/metrics` returns
+//! metrics. They require no authentication and expose no workspace data.
 
 mod shared;
 
@@ -24,7 +24,7 @@ use self::shared::SharedAnswer;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// The readiness of a process: its own reasons, and the broker's state of the log.
+/// The readiness of a process, based on its own health and the state of the log in the broker.
 #[derive(Clone)]
 pub struct Readiness {
     health: Health,
@@ -41,7 +41,7 @@ impl Readiness {
         }
     }
 
-    /// The reasons why the process is not ready, by topic. An empty map means ready.
+    /// Returns the reasons why the process is not ready, by topic. An empty map means that it is ready.
     pub async fn reasons(&self) -> BTreeMap<&'static str, Why> {
         let fault = if self.journal.is_connected() {
             self.log.answer(self.journal.fault()).await
@@ -56,7 +56,7 @@ impl Readiness {
     }
 }
 
-/// The routes `/healthz` and `/readyz`.
+/// Returns the routes `/healthz` and `/readyz`.
 pub fn routes(readiness: Readiness) -> Router {
     Router::new()
         .route(
@@ -81,8 +81,8 @@ async fn ready(State(readiness): State<Readiness>) -> (StatusCode, Json<Value>) 
     }
 }
 
-/// The route `/metrics`. Like the health endpoints it needs no credential: the only names in it are
-/// the product's own and those of the broker's servers.
+/// Returns the `/metrics` route. Like the health endpoints it requires no authentication, because it exposes only
+/// built-in names and the names of broker servers.
 pub fn metrics(metrics: Arc<Metrics>, readiness: Readiness) -> Router {
     Router::new()
         .route("/metrics", get(numbers))
@@ -90,8 +90,8 @@ pub fn metrics(metrics: Arc<Metrics>, readiness: Readiness) -> Router {
 }
 
 async fn numbers(State((metrics, readiness)): State<(Arc<Metrics>, Readiness)>) -> Response {
-    // Requests new values for the broker's store. They appear in the next answer, so that this one
-    // need not wait.
+    // Trigger a refresh of the broker's storage metrics. The new values appear in the next scrape, so this one
+    // does not have to wait.
     metrics.archiving.store_asked.notify_one();
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static(OPEN_METRICS)),

@@ -1,7 +1,7 @@
-//! A service as a process: configuration, connection, health, work, shutdown.
+//! The lifecycle of a service process: configuration, connection, health, work and shutdown.
 //!
-//! * [`ending`]: a shutdown that callers and operators can follow
-//! * [`usage`]: the response to command-line arguments
+//! * [`ending`]: graceful, observable shutdown
+//! * [`usage`]: command-line argument handling
 
 pub mod ending;
 pub mod usage;
@@ -28,14 +28,14 @@ use crate::{
     probes::{self, Readiness},
 };
 
-/// The time that requests have to finish once load balancers have turned away. It is longer than
-/// the 10 s after which a command is answered as pending.
+/// The grace period for in-flight requests after load balancers have drained. Longer than the 10 s after which a
+/// command is reported as pending.
 const LAST_ANSWERS_WITHIN: Duration = Duration::from_secs(12);
 
-/// Runs a service until it is told to stop, and returns its exit code. This is the `main` of every service.
+/// Runs a service until shutdown and returns its exit code. This is the `main` of every service.
 ///
-/// `work` gets the host and the configuration. The routes that it returns are served beside the
-/// health endpoints, and its task runs until shutdown.
+/// `work` receives the host and the configuration. The routes that it returns are served alongside the health
+/// endpoints, and its task runs until shutdown.
 pub async fn run<W, F>(service: Service, work: W) -> ExitCode
 where
     W: FnOnce(Arc<Host>, Config) -> F,
@@ -47,7 +47,7 @@ where
     match try_run(service, work).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            tracing::error!("{service} ends: {error:#}");
+            tracing::error!("{service} is exiting: {error:#}");
             ExitCode::FAILURE
         }
     }
@@ -55,7 +55,7 @@ where
 
 /// The parts of a service that `work` sets up.
 pub struct Work {
-    /// HTTP endpoints in addition to health.
+    /// HTTP routes to serve in addition to the health endpoints.
     pub routes: Router,
     /// The service's task, which runs until shutdown.
     pub task: tokio::task::JoinHandle<anyhow::Result<()>>,
@@ -66,12 +66,12 @@ where
     W: FnOnce(Arc<Host>, Config) -> F,
     F: Future<Output = anyhow::Result<Work>>,
 {
-    // Errors in the settings have to be logged too, before the configured logging starts.
+    // Configuration errors must be logged before the configured logger can start.
     let unset = |_: &ConfigError| logging::start("info", LogFormat::Text);
     let config = Config::from_env().inspect_err(unset)?;
     let origins = Origins::from_env().inspect_err(unset)?;
     logging::start(&config.log, config.log_format);
-    // HTTPS clients need a default provider. This call fails only if there is one already.
+    // HTTPS clients need a default provider. This call fails only if one is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let tls = encryption(service, &config)?;
     let shutdown = CancellationToken::new();
@@ -148,7 +148,7 @@ where
     shutdown.cancel();
     ending.last_words().await;
     closed.cancel();
-    // Callers get the results of their requests, unless these take too long.
+    // Wait for in-flight requests to finish, up to the grace period.
     let answered = callers.await;
     journal.close().await;
     if let Some(tracer) = &host.tracer {
@@ -161,8 +161,9 @@ where
     }
 }
 
-/// Loads the certificate for callers' connections. A service that takes credentials refuses to take them
-/// unencrypted from other machines, unless the configuration says that something else encrypts them.
+/// Loads the TLS certificate for incoming connections. A service that accepts credentials fails to start if it
+/// would receive them unencrypted from other hosts, unless the configuration states that traffic is encrypted
+/// elsewhere.
 fn encryption(service: Service, config: &Config) -> anyhow::Result<Option<Arc<Tls>>> {
     if let Some(files) = &config.tls {
         return Ok(Some(Arc::new(Tls::load(files.clone())?)));
@@ -172,16 +173,16 @@ fn encryption(service: Service, config: &Config) -> anyhow::Result<Option<Arc<Tl
         let (cert, key) = (names::TLS_CERT_FILE, names::TLS_KEY_FILE);
         anyhow::ensure!(
             config.plaintext,
-            "`{}` is {}, and whoever is on the way could read tokens: set `{cert}` and `{key}`, or \
-             set `{}` to `allow` where something else encrypts",
+            "`{}` is {} without TLS, so tokens could be intercepted: set `{cert}` and `{key}`, or set `{}` \
+             to `allow` if traffic is encrypted elsewhere",
             names::LISTEN,
             config.listen,
             names::PLAINTEXT
         );
         tracing::warn!(
             listen = %config.listen,
-            "tokens are taken WITHOUT ENCRYPTION from other machines: set `{cert}` and `{key}`, \
-             unless something else encrypts"
+            "accepting tokens from other hosts WITHOUT ENCRYPTION: set `{cert}` and `{key}`, unless traffic \
+             is encrypted elsewhere"
         );
     }
     Ok(None)
@@ -191,8 +192,7 @@ async fn connect(service: Service, config: &Config) -> anyhow::Result<JetStreamJ
     let options = config.connect_options(service);
     if options.exposes_password() {
         tracing::warn!(
-            "the password for the broker is sent WITHOUT ENCRYPTION to another machine: use `tls:` \
-             in `{}`",
+            "sending the broker password to another host WITHOUT ENCRYPTION: use `tls:` in `{}`",
             names::NATS_URL
         );
     }
@@ -201,7 +201,7 @@ async fn connect(service: Service, config: &Config) -> anyhow::Result<JetStreamJ
         .map_err(|error| anyhow::anyhow!(chain(&error)))
 }
 
-/// Writes the file in one step, so that a waiting reader never sees half an address.
+/// Writes the address file atomically, so that a reader never sees a partial address.
 pub fn tell_address(path: &std::path::Path, address: SocketAddr) -> std::io::Result<()> {
     let part = path.with_extension("part");
     std::fs::write(&part, address.to_string())?;

@@ -1,11 +1,11 @@
-//! Sessions of browsers. A session is a cookie. It carries the token of its user, or the claims of a signed
-//! one, sealed. Every process of intake and the projector checks it at each request. So no session is stored,
-//! and every process knows all of them.
+//! Browser sessions. A session is a cookie that contains either the user's token or the encrypted claims of a
+//! signed token. Intake and the projector verify it on every request, so no session state is stored and any process
+//! can serve any session.
 //!
-//! * [`cookie`]: the cookies; [`seal`]: texts that a browser keeps and cannot read
-//! * [`at_provider`]: signing in at an identity provider
-//! * [`forgery`]: protection against requests that pages of other sites cause
-//! * [`codes`]: codes that sign in once
+//! * [`cookie`]: the cookies; [`seal`]: encryption of values stored in the browser
+//! * [`at_provider`]: sign-in through an identity provider
+//! * [`forgery`]: cross-site request forgery (CSRF) protection
+//! * [`codes`]: single-use sign-in codes
 
 use std::sync::Arc;
 
@@ -41,12 +41,12 @@ pub mod cookie;
 pub mod forgery;
 pub mod seal;
 
-/// Tells which requests have come over an encrypted connection.
+/// Determines whether a request arrived over an encrypted connection.
 #[derive(Debug, Clone, Copy)]
 pub struct Encryption {
-    /// True if this process encrypts.
+    /// Whether this process terminates TLS.
     here: bool,
-    /// True if something before this process encrypts.
+    /// Whether a proxy in front of this process terminates TLS.
     before: bool,
 }
 
@@ -58,8 +58,8 @@ impl Encryption {
         }
     }
 
-    /// A proxy may name the protocol of each request. A browser that did so itself would only change
-    /// its own cookie.
+    /// Returns `true` if the request was encrypted. A proxy may report the protocol in `X-Forwarded-Proto`. A
+    /// browser that forges this header affects only its own cookie.
     fn is_of(self, headers: &HeaderMap) -> bool {
         let named = single(headers, "x-forwarded-proto").and_then(|value| value.to_str().ok());
         let named = named.and_then(|text| text.split(',').next());
@@ -81,7 +81,7 @@ struct Sessions {
     encryption: Encryption,
 }
 
-/// The routes by which browsers sign in and out.
+/// Returns the sign-in and sign-out routes.
 pub fn routes(door: Arc<Door>, encryption: Encryption) -> Router {
     let methods = async |State(sessions): State<Arc<Sessions>>, headers: HeaderMap| {
         let providers = at_provider::offered(sessions.door.principals());
@@ -107,7 +107,7 @@ async fn only_get() -> Refused {
     Refused::method_not_allowed("GET")
 }
 
-/// Checks a token like that of any other request, and hands it to the browser as a cookie.
+/// Authenticates a token as for any other request and sets the session cookie.
 async fn sign_in(
     State(sessions): State<Arc<Sessions>>,
     request: Request,
@@ -117,7 +117,7 @@ async fn sign_in(
     let input = Value::Object(body::of_stranger(&parts.headers, body).await?);
     let schema = schema_for!(SignIn).to_value();
     let SignIn { token } = fitting(&schema, &input).map_err(invalid)?;
-    // People copy more than the token itself.
+    // Pasted tokens often include surrounding whitespace.
     let token = token.trim();
     let header = HeaderValue::try_from(format!("Bearer {token}"));
     let header = header.ok().filter(|_| !token.contains(' '));

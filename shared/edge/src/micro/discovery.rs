@@ -1,5 +1,5 @@
-//! Discovery and statistics of NATS micro-services: `$SRV.PING`, `$SRV.INFO` and `$SRV.STATS`. Each
-//! can address all services, one service by its name, or one instance by its id.
+//! NATS microservice discovery and statistics: `$SRV.PING`, `$SRV.INFO` and `$SRV.STATS`. Each request can address
+//! all services, one service by name, or one instance by ID.
 
 use std::{
     collections::BTreeMap,
@@ -16,7 +16,7 @@ use journal::{
 };
 use serde::Serialize;
 
-/// The subjects of all discovery requests. Every instance receives all of them.
+/// The subjects of all discovery requests. Every instance receives every request.
 const SUBJECTS: &str = "$SRV.>";
 
 /// The description of an endpoint for discovery.
@@ -33,7 +33,7 @@ impl Endpoint {
         let entry = operation.entry();
         let name = operation.short();
         Self {
-            // The names of micro-service endpoints cannot contain dots.
+            // Microservice endpoint names cannot contain dots.
             name: name.replace('.', "-"),
             subject: format!("{below}.*.*.{name}"),
             queue_group: queue.to_owned(),
@@ -47,7 +47,7 @@ impl Endpoint {
     }
 }
 
-/// The description of this instance, which is part of every answer.
+/// The description of this instance, included in every response.
 #[derive(Debug, Clone, Serialize)]
 struct Identity {
     name: String,
@@ -80,7 +80,7 @@ enum Rest<'a> {
     },
 }
 
-/// The number of requests to an endpoint, and its times in nanoseconds.
+/// An endpoint's request counts and processing times, in nanoseconds.
 #[derive(Serialize)]
 struct Counted<'a> {
     name: &'a str,
@@ -141,7 +141,7 @@ impl Statistics {
         }
     }
 
-    /// The answer to a request on this subject. Absent if the request addresses another instance.
+    /// Builds the response to a request on `subject`. Returns `None` if it addresses another instance.
     fn answer(&self, subject: &str) -> Option<Vec<u8>> {
         let mut tokens = subject.split('.').skip(1);
         let verb = tokens.next()?;
@@ -157,7 +157,7 @@ impl Statistics {
             "INFO" => (
                 "io.nats.micro.v1.info_response",
                 Rest::Info {
-                    description: "Operations of the control plane",
+                    description: "Control plane operations",
                     endpoints: &self.endpoints,
                 },
             ),
@@ -200,13 +200,13 @@ fn counted<'a>((endpoint, count): (&'a Endpoint, &'a Count)) -> Counted<'a> {
     }
 }
 
-/// Answers discovery requests to this instance until the connection is closed.
+/// Responds to discovery requests for this instance until the connection closes.
 pub async fn answer_all(
     host: &Host,
     journal: &dyn Journal,
     statistics: &Arc<Statistics>,
 ) -> Result<impl Future<Output = ()> + use<>, Unavailable> {
-    // Each instance has a queue of its own, so that each receives every request.
+    // Each instance uses its own queue group so that it receives every request.
     let queue = format!("{}-{}", host.service, host.incarnation);
     let mut questions = journal.serve(SUBJECTS, &queue).await?;
     let statistics = Arc::clone(statistics);
@@ -226,6 +226,6 @@ async fn answer(statistics: &Statistics, question: Incoming) {
         payload: payload.into(),
     };
     if let Err(error) = question.respond(answer).await {
-        tracing::debug!(reason = chain(&error), "an answer was not sent");
+        tracing::debug!(reason = chain(&error), "cannot send the response");
     }
 }

@@ -1,8 +1,8 @@
-//! Grants that a principal can be given. Operations need the grants of the registry. Policies may
-//! also name custom ones, as in `@approvers("grant:team.finance")`.
+//! The grants that can be assigned to a principal. Operations require built-in grants from the registry. Policies
+//! may also refer to custom grants, as in `@approvers("grant:team.finance")`.
 //!
-//! A custom grant permits no operation. To avoid confusion, its name may not start like a grant of
-//! the registry, and a name that differs from a registered one only by a typing error is refused.
+//! A custom grant does not authorize any operation. To avoid confusion, its name may not share a prefix with a
+//! built-in grant, and a name that looks like a misspelled built-in grant is rejected.
 
 use std::{collections::BTreeSet, fmt, path::Path, str::FromStr};
 
@@ -11,32 +11,35 @@ use contracts::{
     wording::slips,
 };
 
-/// The maximum length of a grant that policies can name.
+/// The maximum length of a custom grant name.
 const CHARS_MAX: usize = 64;
 
-/// The maximum number of wrong, missing or extra letters in a name that still counts as a typing error.
+/// The maximum edit distance at which a name is treated as a typo.
 const SLIPS_MAX: usize = 2;
 
-/// The name of a grant that somebody can be given.
+/// A validated grant name that can be assigned to a principal.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GivenGrant(String);
 
-/// The reason why a text is not accepted as a grant.
+/// Why a string is not a valid grant name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotGiven {
     #[error(
-        "a grant is 1 to {CHARS_MAX} letters, digits, `_`, `-` and `.`, such as `team.finance`"
+        "a grant name must be 1 to {CHARS_MAX} letters, digits, `_`, `-` or `.`, such as `team.finance`"
     )]
     Malformed,
-    #[error("`{0}` is a role: give it with `--role {0}`")]
+    #[error("`{0}` is a role, not a grant: use `--role {0}`")]
     Role(Role),
-    #[error("`{given}` is no grant; is `{nearest}` meant? One of your own needs another name")]
+    #[error(
+        "unknown grant `{given}`; did you mean `{nearest}`? For a custom grant, choose a less similar name"
+    )]
     Misspelt {
         given: String,
         nearest: &'static str,
     },
     #[error(
-        "grants that begin with `{beginning}.` are those of operations, and `{given}` is none of them; begin one of your own otherwise, such as `team.finance`"
+        "`{given}` is not a built-in grant, and the prefix `{beginning}.` is reserved; give a custom grant \
+         a different prefix, such as `team.finance`"
     )]
     Reserved { given: String, beginning: String },
 }
@@ -83,12 +86,12 @@ impl FromStr for GivenGrant {
     }
 }
 
-/// Logs grants in a file that have no effect because of a typing error. The file may have been
-/// written by hand, and is not changed.
+/// Logs a warning for each grant that has no effect because of a typo. The file may have been edited by hand and is
+/// not modified.
 pub(crate) fn warn_of_slips<'a>(file: &Path, grants: impl Iterator<Item = &'a String>) {
     for grant in grants.collect::<BTreeSet<_>>() {
         if let Err(error) = grant.parse::<GivenGrant>() {
-            tracing::warn!(file = %file.display(), %grant, "a grant allows nothing: {error}");
+            tracing::warn!(file = %file.display(), %grant, "grant has no effect: {error}");
         }
     }
 }
@@ -105,7 +108,7 @@ fn is_of_operations(beginning: &str) -> bool {
         .any(|name| first_part(name).eq_ignore_ascii_case(beginning))
 }
 
-/// The grant or role that the text most likely means, if only a typing error separates them.
+/// Returns the closest grant or role name, if `text` looks like a misspelling of it.
 pub fn nearest(text: &str) -> Option<&'static str> {
     let text = text.to_ascii_lowercase();
     let grants = Grant::ALL.map(Grant::as_str);

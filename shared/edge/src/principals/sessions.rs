@@ -1,5 +1,5 @@
-//! Browsers in which somebody has signed in. The cookie holds a token of the file, or the sealed claims of somebody
-//! for whom an identity provider vouches.
+//! Signed-in browser sessions. The cookie contains either a token from the principals file or the encrypted claims
+//! of a user authenticated by an identity provider.
 
 use axum::http::{HeaderMap, header::AUTHORIZATION};
 use contracts::time::Timestamp;
@@ -11,7 +11,7 @@ use crate::{
 };
 
 impl Principals {
-    /// The sealed session of a browser. A header counts more than a cookie.
+    /// Decrypts the session cookie, unless the request has an `Authorization` header, which takes precedence.
     pub(super) fn sealed(&self, headers: &HeaderMap) -> Option<Session> {
         let seal = self.seal.as_ref()?;
         let is_of_browser = !headers.contains_key(AUTHORIZATION);
@@ -19,14 +19,14 @@ impl Principals {
         seal.open(Purpose::Session, &text)
     }
 
-    /// The principal of a session that was sealed.
+    /// Returns the principal of a decrypted session.
     pub fn resume(&self, session: &Session, now: Timestamp) -> Result<Principal, Unauthenticated> {
         let providers = self.providers.as_ref().ok_or(Unauthenticated::Unknown)?;
         self.foreign(providers, providers.resumed(session, now))
     }
 
-    /// The text that a browser keeps so that it counts as this valid token: the claims of a signed one, if there is a
-    /// key to seal them with, and else the token itself.
+    /// Returns the session cookie value for a valid token: the encrypted claims if it is a signed token and a
+    /// session key is configured, and otherwise the token itself.
     pub async fn session(
         &self,
         token: &str,

@@ -1,4 +1,4 @@
-//! Finds policies that ask for more votes than the people with credentials could give.
+//! Finds policies that require more votes than there are eligible approvers with credentials.
 
 use std::collections::BTreeSet;
 
@@ -11,20 +11,20 @@ use contracts::{
 
 use super::Credential;
 
-/// A policy that needs more approvers than there are. A step that it applies to would wait for ever.
+/// A policy with too few eligible approvers. A step that it applies to would wait forever.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lack {
     pub policy: String,
     pub quorum: u32,
     pub eligible: BTreeSet<Eligible>,
-    /// The number of eligible people.
+    /// The number of eligible approvers.
     pub voters: usize,
 }
 
-/// Finds all policies without enough approvers at `now`.
+/// Finds all policies that have too few approvers at `now`.
 ///
-/// `asked` has each policy with its quorum and its approvers. `credentials` must include the grants
-/// of their roles, as [`super::Document::read`] returns them.
+/// `asked` yields each policy with its quorum and eligible approvers. `credentials` must have their roles expanded
+/// into grants, as returned by [`super::Document::read`].
 pub fn lacking<'a>(
     asked: impl Iterator<Item = (&'a str, u32, BTreeSet<Eligible>)>,
     credentials: &[Credential],
@@ -39,7 +39,7 @@ pub fn lacking<'a>(
         .collect();
     let lacks = asked.filter_map(|(policy, quorum, eligible)| {
         let people = voters.iter().filter(|held| is_one_of(held, &eligible));
-        // One person may have several tokens.
+        // One approver may have several tokens.
         let people: BTreeSet<_> = people.map(|held| &held.id).collect();
         let is_enough = people.len() >= usize::try_from(quorum).unwrap_or(usize::MAX);
         (!is_enough).then(|| Lack {

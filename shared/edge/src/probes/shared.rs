@@ -1,20 +1,19 @@
-//! A shared answer for many callers that ask the same question at the same time.
+//! Coalesces concurrent identical queries and briefly caches the result.
 
 use std::time::Duration;
 
 use tokio::{sync::Mutex, time::Instant};
 
-/// The time for which an answer is reused. However many callers ask, the question is put at most
-/// once in this time.
+/// How long a result is cached. The query runs at most once per interval, regardless of the number of callers.
 const GOOD_FOR: Duration = Duration::from_secs(1);
 
-/// The last answer, and the time when it arrived.
+/// The most recent result and when it arrived.
 #[derive(Default)]
 pub(super) struct SharedAnswer<T>(Mutex<Option<(Instant, T)>>);
 
 impl<T: Copy> SharedAnswer<T> {
-    /// Returns the last answer while it is valid, and asks again otherwise. Callers that arrive in
-    /// the meantime wait for the same new answer.
+    /// Returns the cached result if it is fresh, and otherwise runs the query. Concurrent callers wait for the same
+    /// result.
     pub async fn answer(&self, question: impl Future<Output = T>) -> T {
         let mut last = self.0.lock().await;
         if let Some((at, answer)) = *last
@@ -52,7 +51,7 @@ mod tests {
         }
     }
 
-    /// A caller that hangs up leaves nobody else without an answer.
+    /// Canceling one caller does not prevent others from getting a result.
     #[tokio::test(start_paused = true)]
     async fn a_question_that_was_given_up_is_asked_again() {
         let asked = SharedAnswer::default();

@@ -1,9 +1,8 @@
-//! The shutdown of a service, for its callers and operators.
+//! Graceful service shutdown.
 //!
-//! A service that is told to stop goes on answering for a moment and reports that it is not ready,
-//! because load balancers need that time to turn away from it. A service that cannot continue
-//! answers only health and metrics requests until its metrics have been read once more: they show
-//! why it ends, and are lost with the process.
+//! After a stop signal, a service keeps serving briefly while reporting not ready, so that load balancers have time
+//! to stop routing to it. After a fatal error, it serves only health and metrics requests until its metrics have
+//! been scraped once more, because they show the cause and are lost when the process exits.
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,13 +23,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::http::{Refused, refusal::Refusing};
 
-/// A scraper that read the metrics within this time is expected to read them again.
+/// If the metrics were scraped within this interval, another scrape is expected.
 const READS_AGAIN_WITHIN: Duration = Duration::from_mins(1);
 
 const TOPIC: &str = "process";
 const METRICS: &str = "/metrics";
 
-/// The signals that end a service. A signal that arrives before anybody waits for it is kept.
+/// The signals that stop a service. A signal that arrives before it is awaited is not lost.
 pub struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -53,12 +52,12 @@ impl Signals {
     }
 }
 
-/// The progress of a service's shutdown.
+/// The shutdown state of a service.
 pub struct Ending {
     host: Arc<Host>,
-    /// Cancelled once connections are to be closed with their next answer.
+    /// Canceled once connections should be closed after their next response.
     leaving: CancellationToken,
-    /// The time when the metrics were last read.
+    /// When the metrics were last scraped.
     read_at: watch::Sender<Option<Instant>>,
 }
 
@@ -71,16 +70,16 @@ impl Ending {
         }
     }
 
-    /// Waits for a signal and begins the shutdown. After SIGTERM it first waits for `grace`. Ctrl-C
-    /// or a second signal starts the shutdown at once.
+    /// Waits for a signal and starts the shutdown. After SIGTERM, waits for `grace` first. Ctrl-C or a second
+    /// signal starts the shutdown immediately.
     pub async fn heed(&self, mut signals: Signals, grace: Duration) {
         if signals.next().await == SignalKind::terminate() && !grace.is_zero() {
-            let why = Why::of("it was told to stop");
+            let why = Why::of("the process is shutting down");
             self.host.health.unready(TOPIC, why);
             self.leaving.cancel();
             tracing::info!(
                 grace_ms = grace.as_millis(),
-                "told to stop: answering until load balancers have turned away"
+                "received SIGTERM: serving requests until load balancers have drained"
             );
             tokio::select! {
                 () = sleep(grace) => {}
@@ -90,14 +89,13 @@ impl Ending {
         self.host.shutdown.cancel();
     }
 
-    /// Waits until a scraper has read the final metrics, which show why the process ends. Returns
-    /// at once if nobody reads them.
+    /// After a fatal error, waits for a final scrape of the metrics, which show the cause. Returns immediately if
+    /// the metrics are not being scraped.
     pub async fn last_words(&self) {
         if self.host.failure.get().is_none() {
             return;
         }
-        let why =
-            Why::of("it cannot go on, and has to be started again: see the log of the process");
+        let why = Why::of("the process failed and must be restarted: see its log");
         self.host.health.unready(TOPIC, why);
         let mut read_at = self.read_at.subscribe();
         let is_read = read_at
@@ -109,7 +107,7 @@ impl Ending {
     }
 }
 
-/// Middleware for every request: refuses callers of a failed process, and notes reads of the metrics.
+/// Middleware that rejects requests after a fatal error and records metrics scrapes.
 pub async fn attend(State(ending): State<Arc<Ending>>, request: Request, next: Next) -> Response {
     let path = request.uri().path();
     let reads_numbers = path == METRICS;
@@ -118,7 +116,10 @@ pub async fn attend(State(ending): State<Arc<Ending>>, request: Request, next: N
     let mut response = if has_failed && !is_about_the_process {
         let problem = Problem::new(
             Code::ServiceUnavailable,
-            format!("this process ends: {}", Code::ServiceUnavailable.advice()),
+            format!(
+                "this process is shutting down: {}",
+                Code::ServiceUnavailable.advice()
+            ),
         );
         Refusing::of(&request).told(Refused::from(problem).into_response())
     } else {

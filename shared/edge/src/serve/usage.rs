@@ -1,5 +1,5 @@
-//! The response of a service to command-line arguments. It takes its settings from the environment,
-//! and starts only without arguments.
+//! Command-line argument handling. A service reads its settings from the environment and starts only if there are
+//! no arguments.
 
 use std::{fmt::Write as _, process::ExitCode};
 
@@ -7,10 +7,11 @@ use contracts::event::Service;
 
 use crate::config::settings;
 
-/// The exit code for wrong usage, the same as that of the command `controlplane`.
+/// The exit code for a usage error, the same as in the `controlplane` CLI.
 const WRONG_USAGE: u8 = 2;
 
-/// The response to the arguments of the process. Without arguments there is none, and the service runs.
+/// Handles the process arguments and returns the exit code. Returns `None` if there are no arguments and the
+/// service should run.
 pub fn answer(service: Service, arguments: impl IntoIterator<Item = String>) -> Option<ExitCode> {
     let first = arguments.into_iter().next()?;
     Some(match first.as_str() {
@@ -18,8 +19,8 @@ pub fn answer(service: Service, arguments: impl IntoIterator<Item = String>) -> 
         "--version" | "-V" => shown(&format!("{service} {}\n", env!("CARGO_PKG_VERSION"))),
         _ => {
             let text = format!(
-                "error: `{service}` takes no argument, and `{first}` was given\n\n\
-                 Its settings are environment variables: `{service} --help` lists them.\n"
+                "error: unexpected argument `{first}`: `{service}` takes no arguments\n\nIt is configured \
+                 with environment variables. Run `{service} --help` to list them.\n"
             );
             let _ = std::io::Write::write_all(&mut std::io::stderr(), text.as_bytes());
             ExitCode::from(WRONG_USAGE)
@@ -35,25 +36,25 @@ fn shown(text: &str) -> ExitCode {
 
 fn about(service: Service) -> &'static str {
     match service {
-        Service::Intake => "Takes intents, votes and control of executions, and stores them",
-        Service::Planner => "Turns intents into plans",
-        Service::Verifier => "Judges plans by policy, and verifies skills",
-        Service::Executor => "Runs the steps of plans on workers",
-        Service::Notifier => "Tells people what waits for them, and what went wrong",
-        Service::Projector => "Answers queries and feeds, and archives the log",
+        Service::Intake => "Accept and store intents, votes and execution control commands",
+        Service::Planner => "Compile intents into plans",
+        Service::Verifier => "Evaluate plans against policy and verify skills",
+        Service::Executor => "Run plan steps on workers",
+        Service::Notifier => "Send notifications about pending actions and failures",
+        Service::Projector => "Serve queries and feeds, and archive the log",
     }
 }
 
 pub fn help(service: Service) -> String {
     let mut text = format!(
-        "{}\n\nUsage: {service} [--help | --version]\n\n\
-         It runs until SIGTERM or Ctrl-C. Its settings are environment variables [with defaults]:\n\n",
+        "{}\n\nUsage: {service} [--help | --version]\n\nRuns until SIGTERM or Ctrl-C. Configure it with \
+         these environment variables [defaults in brackets]:\n\n",
         about(service)
     );
     for setting in settings::ALL.iter().filter(|it| it.is_of(service)) {
         // Writing to a string cannot fail.
         let _ = writeln!(text, "  {}\n          {}", setting.name, setting.text);
     }
-    text.push_str("\n`controlplane up` starts all services on one machine, with their settings.\n");
+    text.push_str("\nTo configure and start all services on one machine, run `controlplane up`.\n");
     text
 }

@@ -1,8 +1,8 @@
-//! Signing in at an identity provider. The browser goes there and comes back with a code; see
-//! [`crate::identity::sign_in`] for what the two services then say to each other.
+//! Sign-in through an identity provider. The browser is redirected to the provider and returns with an
+//! authorization code. See [`crate::identity::sign_in`] for the code exchange.
 //!
-//! Between the two halves, a sealed cookie holds what only this browser may know. So any projector can finish
-//! what another one began, and no other site can sign somebody in.
+//! Between the two steps, an encrypted cookie stores the secrets that bind the sign-in to this browser. Any
+//! projector can therefore complete a sign-in that another one started, and other sites cannot sign a user in.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -36,24 +36,24 @@ use crate::{
     principals::Principals,
 };
 
-/// The time that people have to sign in at the provider.
+/// How long a user has to complete sign-in at the provider.
 const ANSWERED_WITHIN: Duration = Duration::from_mins(10);
 
-/// The longest address of a page to come back to.
+/// The maximum length of the URL to return to after sign-in.
 const NEXT_BYTES_MAX: usize = 1024;
 
 type Asked = Result<Query<BTreeMap<String, String>>, axum::extract::rejection::QueryRejection>;
 
-/// The reason why a sign-in did not succeed, as the sign-in page is told.
+/// Why a sign-in failed, as reported to the sign-in page.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Trouble {
-    /// The answer belongs to no sign-in that this browser has under way.
+    /// The callback does not match a sign-in in progress in this browser.
     Stale,
-    /// The person or the provider has said no.
+    /// The user or the provider declined the request.
     Declined,
-    /// The provider cannot be asked, or refuses the console itself.
+    /// The provider is unreachable or rejected the console's client.
     Unavailable,
-    /// The provider vouches for the person, and the file does not let them in.
+    /// The provider authenticated the user, but the configured rules deny access.
     Refused,
 }
 
@@ -99,7 +99,7 @@ impl From<SignInError> for Failure {
         let details = match &error {
             SignInError::Refused { reason, .. } => Some(reason.clone()),
             SignInError::Invalid { reason, .. } => Some(reason.to_string()),
-            // These describe the operator's network and files, so only the log has them.
+            // These errors reveal details of the operator's network and files, so they are only logged.
             SignInError::UnknownProvider
             | SignInError::Unreachable(_)
             | SignInError::NoToken(_)
@@ -112,7 +112,7 @@ impl From<SignInError> for Failure {
     }
 }
 
-/// The names of the providers at which people can sign in.
+/// Returns the names of the providers that support sign-in.
 pub fn offered(principals: &Principals) -> Vec<String> {
     open(principals).map_or(Vec::new(), |(providers, _)| providers.sign_ins())
 }
@@ -121,7 +121,7 @@ fn open(principals: &Principals) -> Option<(&Providers, &Seal)> {
     Some((principals.providers()?, principals.seal()?))
 }
 
-/// Sends the browser to the provider.
+/// Redirects the browser to the provider.
 pub async fn begin(
     State(sessions): State<Arc<Sessions>>,
     headers: HeaderMap,
@@ -135,8 +135,7 @@ pub async fn begin(
         None => names.first(),
     };
     let (Some(name), Some((providers, seal))) = (name, open(principals)) else {
-        let advice =
-            "nobody signs in at this provider: see `signIn` in the file of identity providers";
+        let advice = "sign-in is not configured for this provider: see `signIn` in the identity providers file";
         return Err(Problem::new(Code::NotFound, advice).into());
     };
     let is_encrypted = sessions.encryption.is_of(&headers);
@@ -153,7 +152,7 @@ pub async fn begin(
     let to = match providers.question(&begun).await {
         Ok(url) => url.to_string(),
         Err(error) => {
-            tracing::error!(provider = name, "nobody can sign in: {}", chain(&error));
+            tracing::error!(provider = name, "sign-in is unavailable: {}", chain(&error));
             return Ok(redirect(
                 &sign_in_page(Trouble::of(&error), &begun.next),
                 [],
@@ -170,7 +169,7 @@ pub async fn begin(
     Ok(redirect(&to, [cookie].into_iter().chain(removals)))
 }
 
-/// Takes the browser back from the provider, and gives it a session.
+/// Handles the provider's callback and creates a session.
 pub async fn finish(
     State(sessions): State<Arc<Sessions>>,
     headers: HeaderMap,
@@ -200,7 +199,7 @@ pub async fn finish(
     match cookie::SESSION.header(&session, is_encrypted) {
         Ok(cookie) => redirect(&begun.next, [cookie].into_iter().chain(removals)),
         Err(error) => {
-            tracing::error!("nobody can sign in: {error}");
+            tracing::error!("sign-in is unavailable: {error}");
             redirect(&sign_in_page(Trouble::Refused, &begun.next), removals)
         }
     }
@@ -225,10 +224,10 @@ async fn session(
     let (providers, seal) = open(principals).ok_or(Trouble::Stale)?;
     let answered = providers.answered(begun, code, sessions.door.now()).await;
     let session = answered.map_err(|error| {
-        tracing::warn!(provider, "a sign-in has failed: {}", chain(&error));
+        tracing::warn!(provider, "sign-in failed: {}", chain(&error));
         Failure::from(error)
     })?;
-    // Nobody is signed in whom the next request would refuse.
+    // Do not create a session that the next request would reject.
     let admitted = principals.resume(&session, sessions.door.now());
     admitted.map_err(|_| Trouble::Refused)?;
     let random = sessions.door.random_bytes();
@@ -236,20 +235,20 @@ async fn session(
         .ok_or_else(|| Trouble::Unavailable.into())
 }
 
-/// The address of this console that the provider sends the browser back to.
+/// Returns this console's redirect URI.
 fn own_address(headers: &HeaderMap, is_encrypted: bool) -> Result<String, Problem> {
     let host = single(headers, HOST.as_str()).and_then(|host| host.to_str().ok());
     let host = host.and_then(|host| host.parse::<Authority>().ok());
     let host = host.filter(|host| !host.as_str().contains('@'));
     let host = host.ok_or_else(|| {
-        let advice = "the request does not name the host: have the proxy pass on the `Host` header";
+        let advice = "the request has no valid `Host` header: configure the proxy to forward it";
         Problem::new(Code::InvalidInput, advice)
     })?;
     let scheme = if is_encrypted { "https" } else { "http" };
     Ok(format!("{scheme}://{host}{SIGN_IN_ANSWER}"))
 }
 
-/// Returns `next` if it is a page of this console, and else the first one.
+/// Returns `next` if it is a page of this console, and otherwise the home page.
 fn own_page(next: &str) -> String {
     let is_own = next.len() <= NEXT_BYTES_MAX
         && next.starts_with('/')
