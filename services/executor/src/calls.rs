@@ -1,4 +1,4 @@
-//! The running attempts of this process, and their outcomes.
+//! The in-flight attempts of this process and their outcomes.
 
 use std::collections::HashMap;
 
@@ -16,19 +16,20 @@ pub struct Brought {
     pub step: StepId,
     pub attempt: u32,
     pub outcome: Outcome,
-    /// The span of the call, if there was a call.
+    /// The span of the call, if one was made.
     pub span: Option<Parent>,
 }
 
-/// The running calls of one driver. They continue while the driver waits for something else, and
-/// are aborted when this is dropped.
+/// The in-flight calls of one driver. They keep running while the driver awaits other work, and are aborted on
+/// drop.
 #[derive(Default)]
 pub struct Calls {
     running: JoinSet<Ran>,
     attempts: HashMap<Id, (StepId, u32)>,
-    /// Outcomes that are not stored yet.
+    /// Outcomes that have not been stored yet.
     brought: Vec<Brought>,
-    /// The numbers of the attempts in `attempts` and `brought`. Each decision asks about every started step.
+    /// An index of the attempt numbers in `attempts` and `brought`, because each decision looks up every started
+    /// step.
     under_way: HashMap<StepId, Vec<u32>>,
 }
 
@@ -53,7 +54,7 @@ impl Calls {
             .push(attempt);
     }
 
-    /// Returns `true` if every attempt has ended and its end is stored.
+    /// Returns `true` if every attempt has finished and its outcome is stored.
     pub fn is_idle(&self) -> bool {
         self.attempts.is_empty() && self.brought.is_empty()
     }
@@ -64,7 +65,7 @@ impl Calls {
             .is_some_and(|numbers| numbers.contains(&attempt))
     }
 
-    /// Waits until an attempt has an outcome, or for ever if none is running. Safe to cancel.
+    /// Waits until an attempt has an outcome, or forever if none is running. Cancel-safe.
     pub async fn next(&mut self) {
         let Some(ended) = self.running.join_next_with_id().await else {
             return std::future::pending().await;
@@ -73,7 +74,7 @@ impl Calls {
             Ok((id, Ran { outcome, span })) => (id, outcome, Some(span)),
             Err(error) => (
                 error.id(),
-                dispatch::lost("the call ended without an answer"),
+                dispatch::lost("the call ended without a response"),
                 None,
             ),
         };
@@ -87,17 +88,17 @@ impl Calls {
         }
     }
 
-    /// The outcome to store next.
+    /// Returns the next outcome to store.
     pub fn to_store(&self) -> Option<&Brought> {
         self.brought.last()
     }
 
-    /// Returns `true` if there are further outcomes to store after that.
+    /// Returns `true` if more than one outcome is waiting to be stored.
     pub fn has_more_to_store(&self) -> bool {
         self.brought.len() > 1
     }
 
-    /// Removes the outcome that was last returned by [`Self::to_store`], once its end is stored or refused.
+    /// Removes the outcome last returned by [`Self::to_store`], after it has been stored or rejected.
     pub fn stored(&mut self) {
         if let Some(brought) = self.brought.pop()
             && let Some(numbers) = self.under_way.get_mut(&brought.step)
@@ -106,7 +107,7 @@ impl Calls {
         }
     }
 
-    /// Aborts all calls and discards their outcomes, because no end can be stored any more.
+    /// Aborts all calls and discards their outcomes, which can no longer be stored.
     pub fn abandon(&mut self) {
         self.running.abort_all();
         self.attempts.clear();

@@ -1,8 +1,8 @@
-//! An attempt to run a step: the call of its skill, and its outcome.
+//! One attempt of a step: the call to its skill and the outcome.
 //!
-//! * [`asking`]: repeated requests to the worker
-//! * [`chunks`]: one request and its reply, in chunks if they are large
-//! * [`reply`]: what a worker's reply means
+//! * [`asking`]: sends and resends the request to the worker
+//! * [`chunks`]: one request and its reply, chunked if they are large
+//! * [`reply`]: interprets a worker's reply
 
 mod asking;
 mod chunks;
@@ -37,22 +37,22 @@ use telemetry::{
 };
 use tokio::time::Instant;
 
-/// Everything that an attempt needs. All of it was decided and stored before.
+/// The parameters of an attempt, all of which were decided and stored beforehand.
 pub struct Call {
     pub journal: Arc<dyn Journal>,
     pub ambient: Arc<dyn Ambient>,
     pub workspace: WorkspaceId,
     pub started: Arc<StepStarted>,
     pub step: PlanStep,
-    /// True if the call may be sent more than once without asking a person.
+    /// True if the call may be sent more than once without human confirmation.
     pub may_repeat: bool,
     pub inputs: Value,
-    /// The completion token. Its hash is stored in the start.
+    /// The completion token. Its hash is stored in the start event.
     pub token: String,
     pub traceparent: Option<String>,
     pub tracestate: Option<String>,
     pub catalogue: Arc<Catalogue>,
-    /// The id of the stored start.
+    /// The ID of the stored start event.
     pub stored: EventId,
     pub metrics: Arc<Metrics>,
     pub tracer: Option<Tracer>,
@@ -65,7 +65,7 @@ pub struct Ran {
 }
 
 impl Call {
-    /// Runs the effect. Its start must already be stored.
+    /// Runs the effect. Its start event must already be stored.
     pub async fn run(self) -> Ran {
         let (began_at, began) = (self.ambient.now(), Instant::now());
         let in_flight = self.metrics.driving.calls();
@@ -90,7 +90,8 @@ impl Call {
         }
     }
 
-    /// The call's own span, which becomes the parent of the worker's. Absent if the trace is not exported.
+    /// Returns the call's span context, which becomes the parent of the worker's span. Returns `None` if the trace
+    /// is not exported.
     fn context(&self) -> Option<SpanContext> {
         let context = span::context(self.traceparent.as_deref()?, self.tracestate.as_deref())?;
         let told = self.tracer.is_some() && context.is_sampled();
@@ -130,17 +131,17 @@ impl Call {
 
     async fn outcome(&self) -> Outcome {
         let Some(skill) = self.catalogue.skill(&self.workspace, &self.step.uses) else {
-            // The catalogue that the start was decided on had the skill, so this does not happen.
+            // Unreachable in practice: the start was decided on a catalog that contained the skill.
             return failed(
                 "SKILL_MISSING",
-                "the skill is not in the catalogue",
+                "the skill is not in the catalog",
                 false,
                 EffectOutcome::NotDone,
             );
         };
         let answered = match &skill.entry_point {
             EntryPoint::Builtin(Builtin::Echo) => Ok(Done::With(self.inputs.clone().into())),
-            // A wait needs no call. Its end is decided from the time.
+            // A wait needs no call. Its completion is decided by time.
             EntryPoint::Builtin(Builtin::Wait | Builtin::Signal) => std::future::pending().await,
             EntryPoint::Nats(name) => self.call(name).await,
         };
@@ -160,19 +161,19 @@ fn unreachable(error: &RequestError, outcome: EffectOutcome) -> Failure {
         message: Some(journal::chain(error)),
         retryable: true,
         outcome,
-        // The call is repeated as soon as it can be sent.
+        // The call is retried as soon as it can be sent.
         unsent: outcome == EffectOutcome::NotDone,
         unavailable: None,
         native: None,
     }
 }
 
-/// The failure for an answer that breaks the connection it arrives on. The call had a connection of
-/// its own, so no other answer can be the cause.
+/// Returns the failure for a reply that breaks its connection. The call used a dedicated connection, so no other
+/// reply can be the cause.
 fn unreadable() -> Failure {
     Failure {
         code: "INVALID_REPLY".to_owned(),
-        message: Some("the worker answers with headers that cannot be read".to_owned()),
+        message: Some("the worker's reply has invalid headers".to_owned()),
         retryable: false,
         outcome: EffectOutcome::Unknown,
         unsent: false,
@@ -181,22 +182,22 @@ fn unreadable() -> Failure {
     }
 }
 
-/// The outcome of an attempt whose call was lost, whether its effect happened or not.
+/// Returns the outcome of an attempt whose call was lost. Its effect may or may not have happened.
 pub fn lost(message: &str) -> Outcome {
     failed(CALL_LOST, message, true, EffectOutcome::Unknown)
 }
 
-/// The outcome of an attempt that was not dispatched because the skill or the policy changed while
-/// its start was being stored. The step is decided again.
+/// Returns the outcome of an attempt that was not dispatched because the skill or the policy changed while its
+/// start was being stored. The step is then reevaluated.
 pub fn outdated() -> Outcome {
-    let message = "the skill or the policy changed before it was dispatched";
+    let message = "the skill or the policy changed before the step was dispatched";
     failed(FACTS_CHANGED, message, true, EffectOutcome::NotDone)
 }
 
-/// The outcome of an attempt that was not dispatched because its run was stopped while its start
-/// was being stored. If the attempt was taken over, the effect may have happened before.
+/// Returns the outcome of an attempt that was not dispatched because its run was stopped while its start was being
+/// stored. After a takeover, the effect may already have happened.
 pub fn called_off(takeover: bool) -> Outcome {
-    let message = "the run was stopped before it was dispatched";
+    let message = "the run was stopped before the step was dispatched";
     let outcome = if takeover {
         EffectOutcome::Unknown
     } else {
@@ -205,7 +206,7 @@ pub fn called_off(takeover: bool) -> Outcome {
     failed("CALLED_OFF", message, false, outcome)
 }
 
-/// The outcome of an attempt that could not be dispatched.
+/// Returns the outcome of an attempt that could not be dispatched.
 pub fn impossible(message: &str) -> Outcome {
     failed("NOT_DISPATCHED", message, false, EffectOutcome::NotDone)
 }
@@ -219,11 +220,11 @@ enum Done {
     },
 }
 
-/// The meaning of a worker's answer.
+/// The interpretation of a worker's reply.
 enum Answered {
     Done(Done),
     InProgress,
-    /// The connection ended, and the answer is unknown.
+    /// The connection closed, and the reply is unknown.
     Ended,
 }
 

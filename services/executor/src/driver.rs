@@ -1,14 +1,14 @@
-//! Drives one execution, from a wake-up until it is at rest.
+//! Drives one execution from a wake-up until it is idle.
 //!
-//! INVARIANT: a wake-up is acknowledged only when every effect that this driver started has its end
-//! stored, and everything that the execution waits for has a durable wake-up. If the process dies
-//! before, the wake-up is delivered to another process, which takes over.
+//! INVARIANT: a wake-up is acknowledged only after the outcome of every effect that this driver started is stored,
+//! and everything that the execution is waiting for has a durable wake-up. If the process crashes earlier, the
+//! wake-up is redelivered to another process, which takes over.
 //!
-//! * [`deciding`], [`storing`]: the next events of the execution
-//! * [`sending`]: the effect of a stored start
-//! * [`faults`]: the treatment of wake-ups when something fails
-//! * [`rollback`]: the incident about a compensation that failed
-//! * [`waiting`]: the timers that are armed before the execution rests
+//! * [`deciding`], [`storing`]: decide and store the execution's next events
+//! * [`sending`]: dispatches the effect of a stored start event
+//! * [`faults`]: handles wake-ups after a failure
+//! * [`rollback`]: raises the incident for a failed compensation
+//! * [`waiting`]: sets timers before the execution goes idle
 
 mod deciding;
 mod faults;
@@ -54,32 +54,30 @@ use crate::{
     turns::OthersTurns,
 };
 
-/// The maximum age of the catalogue's confirmation when a step starts.
+/// The maximum age of the catalog's confirmation when a step starts.
 const FACTS_AGE_MAX: Duration = contracts::hold::EFFECTIVE_WITHIN;
 
-/// The maximum age of a confirmation that is shared with others. It leaves some time for the append.
+/// The maximum age of a confirmation that is shared with other drivers. It leaves time for the append.
 const FACTS_SHARED_FOR: Duration = Duration::from_millis(500);
 
-/// The time that the end of a step waits for the catalogue, so that it can be stored together with
-/// the next events.
+/// How long a step's outcome waits for the catalog, so that it can be stored in one batch with the next events.
 const FACTS_WITHIN: Duration = Duration::from_millis(100);
 
-/// The time for which the starts of one decision are stored without deciding again. Their time limits run from the
-/// decision on.
+/// How long the start events of one decision may be stored before deciding again. Their timeouts are measured from
+/// the decision.
 const DECISION_AGE_MAX: Duration = Duration::from_millis(100);
 
-/// The timer that wakes whichever process drives the execution after this process has stored the
-/// end of an attempt. It is armed before the end is stored, and fires after `GO_ON_WITHIN_MS`
-/// unless this process makes it fire at once.
+/// The timer that wakes the execution's current driver after this process has stored an attempt's outcome. It is
+/// set before the outcome is stored, and fires after `GO_ON_WITHIN_MS` unless this process triggers it earlier.
 const GO_ON: &str = "go-on";
 const GO_ON_WITHIN_MS: u64 = 5_000;
 
-/// The time that a stopping process allows for an append in progress. If that stores a start, its
-/// effect is sent too: otherwise nobody could know that it was not.
+/// The shutdown grace period for an in-flight append. If the append stores a start event, the effect is also sent,
+/// because otherwise its outcome would be unknown.
 const STORED_WITHIN: Duration = Duration::from_secs(1);
 
-/// The time that a stopping process allows for effects that must not be repeated without asking a
-/// person. The process is killed some time later: by `up`, after 10 s.
+/// The shutdown grace period for effects that must not be repeated without human confirmation. The process is
+/// killed soon afterwards; `up` kills it after 10 s.
 pub const FINISH_WITHIN: Duration = Duration::from_secs(8);
 
 pub async fn run(
@@ -131,28 +129,28 @@ struct Driver<'a> {
     host: &'a Host,
     aggregate: AggregateId,
     execution: Tracked<Execution>,
-    /// The copy of the state on which events were last decided ahead. It saves copying all steps for each step.
+    /// The copy of the state that was last used to decide events ahead of storing them. Reusing it avoids copying
+    /// all steps for each step.
     ahead: Option<Execution>,
     held: Deliveries,
     turns: OthersTurns,
     /// The latest due time among the timers that have fired.
     due: Option<Timestamp>,
-    /// The timers that have fired and were not yet considered in a decision.
+    /// The timers that have fired since the last decision.
     timers: BTreeSet<String>,
     calls: Calls,
-    /// The timers that this driver has armed since the last delivery, and all those that keep their
-    /// first time.
+    /// The timers that this driver has set since the last delivery, plus all timers that keep their original due
+    /// time.
     armed: BTreeMap<String, Armed>,
-    /// The instant when the timer for a lifted hold was armed. Before it, a hold may have been lifted
-    /// without waking this execution.
+    /// When the timer for a lifted hold was set. A hold lifted before then may not have woken this execution.
     awaits_lift_since: Option<Instant>,
-    /// True if an end was stored here since this process last decided on the execution.
+    /// True if this process has stored an outcome since its last decision on the execution.
     ended_for_others: bool,
     /// The secret that completion tokens are derived from.
     tokens: [u8; 32],
-    /// The kind of the latest wake-up, as a label for metrics.
+    /// The kind of the latest wake-up, used as a metric label.
     input: &'static str,
-    /// True if the driver's log lines already name the trace.
+    /// True if the driver's log lines already include the trace ID.
     is_traced: bool,
 }
 
@@ -164,8 +162,8 @@ impl Driver<'_> {
             while let Ok(woken) = wakes.try_recv() {
                 self.take(woken);
             }
-            // `biased` polls the branches in a fixed order, here and below, so that a simulated run
-            // can be repeated exactly.
+            // `biased` polls the branches in a fixed order, here and below, so that simulated runs are
+            // deterministic.
             let nap = {
                 let mut settling = pin!(self.settle());
                 tokio::select! {
@@ -213,7 +211,7 @@ impl Driver<'_> {
         tracing::debug!(wake = %wake.id, version = wake.version, delivered, "woken");
         self.held.take(&wake, handle, received);
         self.due = self.due.max(wake.due());
-        // Another process may have armed other timers in the meantime.
+        // Another process may have replaced the timers in the meantime.
         self.armed.retain(|_, armed| armed.stays);
         if let Some(timer) = wake.timer {
             self.armed.remove(&timer);
@@ -225,8 +223,8 @@ impl Driver<'_> {
             None => {}
         }
         if delivered > 1 {
-            // Another process may have had the wake-up in the meantime, and taken over attempts
-            // that were started here.
+            // Another process may have received the wake-up in the meantime and taken over attempts that this
+            // process started.
             self.execution.distrust();
         }
     }
@@ -238,8 +236,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Stores outcomes and all events that are due, and arms the timers that the execution waits
-    /// for. Returns a nap if one of the waits is nearly over.
+    /// Stores outcomes and all due events, and sets the timers that the execution is waiting for. Returns a short
+    /// in-process sleep if one of the waits is almost over.
     async fn settle(&mut self) -> Result<Option<Nap>, Trouble> {
         self.refresh().await?;
         let begun_at = self.execution.state.version();
@@ -267,8 +265,8 @@ impl Driver<'_> {
             self.held.expire(self.host.ack_wait);
             self.yield_to_others();
             if self.held.is_empty() {
-                // Another process drives the execution. Only the ends of attempts that were started
-                // here are stored.
+                // Another process is driving the execution. This one only stores the outcomes of attempts that it
+                // started.
                 if self.ended_for_others {
                     self.hand_on().await?;
                 }
@@ -291,17 +289,16 @@ impl Driver<'_> {
         self.arm().await
     }
 
-    /// Writes nothing while other writers have a turn. Without turns, a cancel would lose every
-    /// race against quick steps. This process writes at least once between two turns, so that
-    /// neither side shuts the other out.
+    /// Pauses writing while other writers have a turn. Without turns, a cancellation would lose every race against
+    /// fast steps. This process writes at least once between two turns, so that neither side is starved.
     async fn give_way(&mut self) {
         if self.turns.pass().await {
             self.execution.fall_behind();
         }
     }
 
-    /// Finishes the effects that no other process may repeat, before this process stops. They would
-    /// otherwise stay in doubt for good. Everything else is handed to another process at once.
+    /// Before shutdown, finishes the effects that no other process may repeat, whose outcome would otherwise remain
+    /// unknown permanently. All other work is handed to another process immediately.
     async fn finish(&mut self) {
         let finishing = async {
             while self.has_effects_at_stake() {
@@ -337,7 +334,7 @@ impl Driver<'_> {
         })
     }
 
-    /// Stores the end of one attempt. Returns `false` if there is none.
+    /// Stores the outcome of one attempt. Returns `false` if there is none.
     async fn store_brought(&mut self) -> Result<bool, Trouble> {
         let Some(brought) = self.calls.to_store().cloned() else {
             return Ok(false);
@@ -354,8 +351,8 @@ impl Driver<'_> {
             Ok(event) => {
                 let lead = self.held.cause();
                 if lead.is_none() {
-                    // No wake-up is held here. Without this timer, nothing would continue the
-                    // execution if this process ended right after storing the end.
+                    // This process holds no wake-up. Without this timer, the execution would stall if the process
+                    // crashed right after storing the outcome.
                     let timer = self.timer(GO_ON.to_owned(), self.recorded(), GO_ON_WITHIN_MS);
                     self.host.journal.arm(&timer).await?;
                 }
@@ -381,13 +378,13 @@ impl Driver<'_> {
                 }
             }
             Err(refused) => {
-                // A refusal is a decision too, and must not be based on an outdated fold.
+                // A rejection is also a decision, so it must not be based on stale state.
                 let version = self.execution.state.version();
                 self.reload().await?;
                 if self.execution.state.version() == version {
                     tracing::info!(
                         %step, attempt, %refused,
-                        "a result was refused"
+                        "attempt result rejected"
                     );
                     self.calls.stored();
                 }
@@ -405,7 +402,7 @@ impl Driver<'_> {
         if events.is_empty() {
             return Ok(false);
         }
-        // Storing ahead decides anew for each start. With many steps that are ready, that takes quadratic time.
+        // Storing ahead repeats the decision for each start, which takes quadratic time when many steps are ready.
         let is_start = |event: &&Event| matches!(event, Event::StepStarted(_));
         let is_wide = events.iter().filter(is_start).count() > TOGETHER_MAX;
         let decided = Instant::now();
@@ -427,12 +424,12 @@ impl Driver<'_> {
             if started.is_some() {
                 failpoint::reach("before-started-stored");
                 if begun.elapsed() > FACTS_AGE_MAX {
-                    // Earlier appends took too long. The step is decided again on a newer catalogue.
+                    // Earlier appends took too long. Reevaluate the step against a newer catalog.
                     break;
                 }
             }
-            // INVARIANT: a start names a wake-up that this process holds. Otherwise no process
-            // could take the attempt over.
+            // INVARIANT: a start event references a wake-up that this process holds. Otherwise no process could
+            // take over the attempt.
             let Some(Lead { wake, parent }) = self.held.cause() else {
                 break;
             };
@@ -446,7 +443,7 @@ impl Driver<'_> {
                 let start = Start { started, stored };
                 self.send(start, wake, begun, &catalogue).await?;
                 if self.execution.state.version() > version {
-                    // The state has changed, and the remaining events were decided on the old one.
+                    // The remaining events were decided on a state that has since changed.
                     break;
                 }
             }
@@ -458,8 +455,8 @@ impl Driver<'_> {
         Ok(true)
     }
 
-    /// Returns the catalogue. Its confirmation is recent enough for a step to start, and it is not
-    /// older than the one that earlier events were decided on.
+    /// Returns the catalog, confirmed recently enough for a step to start and at least as new as the one that
+    /// earlier events were decided on.
     async fn facts(&self) -> Result<Confirmed, Trouble> {
         let now = Instant::now();
         let earliest = now.checked_sub(FACTS_SHARED_FOR).unwrap_or(now);
@@ -474,8 +471,8 @@ impl Driver<'_> {
             .await?)
     }
 
-    /// Wakes the process that drives the execution, after an end was stored here. That process may
-    /// already be at rest, and the next events are due.
+    /// Wakes the execution's current driver after this process has stored an outcome. That driver may already be
+    /// idle although further events are due.
     async fn hand_on(&mut self) -> Result<(), Trouble> {
         let timer = self.timer(GO_ON.to_owned(), self.recorded(), 0);
         self.host.journal.arm(&timer).await?;
@@ -483,17 +480,17 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// The time of the newest known event.
+    /// Returns the time of the latest known event.
     fn recorded(&self) -> Timestamp {
         let head = self.execution.state.head();
         head.map_or(Timestamp::from_millis(0), |head| head.time)
     }
 
-    /// Returns what is needed to store the next events together with the end of an attempt.
+    /// Returns what is needed to store the next events in one batch with an attempt's outcome.
     ///
-    /// This is only useful if the journal combines several events into one commit. It is not done
-    /// if another process drives the execution, if further ends are waiting, or if the catalogue is
-    /// not available within [`FACTS_WITHIN`]: the end must not be delayed.
+    /// This is useful only if the journal combines several events into one commit. Returns `None` if another
+    /// process is driving the execution, if more outcomes are waiting, or if the catalog is not available within
+    /// [`FACTS_WITHIN`], because the outcome must not be delayed.
     async fn may_go_on(&self) -> Option<(Lead, Confirmed)> {
         let is_stopping = self.host.shutdown.is_cancelled();
         if is_stopping || !self.host.journal.gathers() || self.calls.has_more_to_store() {
@@ -506,7 +503,7 @@ impl Driver<'_> {
         Some((self.held.cause()?, facts))
     }
 
-    /// Runs the effect if the last of the stored events is the start of a step.
+    /// Runs the effect if the last stored event is the start of a step.
     async fn send_started(
         &mut self,
         mut stored: Vec<Recorded>,
@@ -525,9 +522,9 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Releases the wake-ups under which another process has taken over attempts of this one. That
-    /// process drives the execution to rest and acknowledges them. A wake-up that has just arrived
-    /// is kept, because it entitles this process to take over in turn.
+    /// Releases the wake-ups under which another process has taken over this process's attempts. That process
+    /// drives the execution until it is idle and acknowledges them. A newly arrived wake-up is kept, because it
+    /// allows this process to take over again.
     fn yield_to_others(&self) {
         let Some(run) = self.execution.state.known().and_then(|known| known.run()) else {
             return;

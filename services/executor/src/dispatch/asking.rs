@@ -1,11 +1,10 @@
-//! The request to a worker. It is repeated under the same idempotency key until the attempt's time is over.
+//! The request to a worker. It is resent with the same idempotency key until the attempt times out.
 //!
-//! * If the worker answers that it is still working, it is asked again after a second.
-//! * If this process lost its connection, or a connection was lost that serves the skill, the
-//!   answer may be lost too. The call is then repeated at once, if it may be repeated and this
-//!   process still owns the attempt.
+//! * If the worker replies that it is still working, the request is resent after one second.
+//! * If this process or a worker for the skill lost its connection, the reply may have been lost. The request is
+//!   then resent immediately, provided that the call is repeatable and this process still owns the attempt.
 //!
-//! Any success counts, whichever request it belongs to, because one key stands for one effect.
+//! A successful reply to any of the requests counts, because one key identifies one effect.
 
 use std::{future::pending, pin::pin, time::Duration};
 
@@ -30,42 +29,42 @@ use super::{
     unreachable, unreadable,
 };
 
-/// The delay before a worker that is still working is asked again.
+/// The polling interval for a worker that is still working.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
-/// The conditions of a request.
+/// The options for sending a request.
 #[derive(Debug, Clone, Copy)]
 struct How {
-    /// True if the request uses a connection of its own.
+    /// True if the request uses a dedicated connection.
     apart: bool,
     before: Before,
 }
 
-/// Earlier requests of this attempt. The worker may already have begun because of one of them.
+/// Earlier requests in this attempt, any of which may have caused the worker to start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Before {
     Never,
-    /// The attempt was taken over, and its former owner may have sent a request.
+    /// The attempt was taken over, and its previous owner may have sent a request.
     ByOthers,
     /// This process has sent a request.
     Here,
-    /// This process has sent a request, and the answer may have been lost.
+    /// This process has sent a request, and the reply may have been lost.
     Unanswered,
 }
 
 impl Call {
-    /// Asks the worker until there is an answer or the attempt's time is over.
+    /// Calls the worker until it returns a result or the attempt times out.
     ///
-    /// A worker may still be working on the call of another process. It is then asked again under
-    /// the same key, which counts neither as a failure nor as a new attempt.
+    /// A worker may still be handling another process's call. It is then polled with the same key, which counts as
+    /// neither a failure nor a new attempt.
     pub(super) async fn call(&self, name: &str) -> Result<Done, Failure> {
-        // The limit holds even if the clock is changed in the meantime.
+        // Use monotonic time, so that the timeout is unaffected by clock changes.
         let left = self.started.timeout_at.since_ms(self.ambient.now());
         let left = Duration::from_millis(left.min(self.step.timeout_ms));
         let until = Instant::now() + left;
         let mut how = How {
-            // A call that must not be sent twice has a connection of its own from the start, so
-            // that no other answer can break it.
+            // A call that must not be sent twice always uses a dedicated connection, so that no other reply can
+            // break it.
             apart: self.step.ask_before_repeat,
             before: if self.started.takeover {
                 Before::ByOthers
@@ -83,7 +82,7 @@ impl Call {
                     let after = match answered.map_err(|failure| self.failed(failure, how.before))? {
                         Answered::Done(done) => return Ok(done),
                         Answered::InProgress => ASK_AGAIN_AFTER,
-                        // The answer to another call may have ended the connection.
+                        // The reply to another call may have closed the connection.
                         Answered::Ended => {
                             how.apart = true;
                             Duration::ZERO
@@ -97,7 +96,7 @@ impl Call {
                 () = &mut lost => {
                     tracing::info!(
                         step = %self.started.step_id, attempt = self.started.attempt,
-                        "asks again: the answer may have been lost with a connection"
+                        "resending the request: the reply may have been lost when a connection closed"
                     );
                     how.before = Before::Unanswered;
                     asked.push(self.ask(name, until, how, Duration::ZERO));
@@ -107,8 +106,8 @@ impl Call {
         }
     }
 
-    /// After a lost answer, an error proves nothing: the request whose answer was lost may have succeeded, and
-    /// a tool may reject the repetition for that very reason.
+    /// Marks the outcome as unknown if an earlier reply was lost. That request may have succeeded, and the tool may
+    /// have rejected the repeated request for exactly that reason.
     fn failed(&self, failure: Failure, before: Before) -> Failure {
         if before != Before::Unanswered || self.reads_only() {
             return failure;
@@ -120,8 +119,8 @@ impl Call {
         }
     }
 
-    /// Waits until the answer may have been lost and the call may be sent again. Waits for ever if
-    /// it must not be repeated.
+    /// Waits until the reply may have been lost and the call can be resent. Waits forever if the call must not be
+    /// repeated.
     async fn answer_lost(&self, name: &str) {
         if !self.may_repeat {
             return pending().await;
@@ -133,8 +132,8 @@ impl Call {
         }
     }
 
-    /// Returns `true` if this attempt is still the current one, according to the leader. No further
-    /// request is sent for an attempt that another process has taken over, nor for a run that was stopped.
+    /// Returns `true` if this attempt is still current, according to the leader. No further requests are sent after
+    /// another process takes over the attempt or the run is stopped.
     async fn is_under_way(&self) -> bool {
         let id = self.started.execution_id;
         let aggregate = AggregateId::execution(self.workspace.clone(), id);
@@ -161,7 +160,7 @@ impl Call {
         after: Duration,
     ) -> Result<Answered, Failure> {
         if !after.is_zero() {
-            // Even a sleep of zero length can take up to a millisecond.
+            // Even a zero-length sleep can take up to a millisecond.
             sleep_until((Instant::now() + after).min(until)).await;
         }
         let How { apart, before } = how;
@@ -192,7 +191,7 @@ impl Call {
         }
     }
 
-    /// Returns whether the action is declared as a read, in the step's version and in the current one.
+    /// Returns whether the action is declared read-only in both the step's pinned version and the current version.
     fn reads_only(&self) -> bool {
         let (workspace, pin, name) = (&self.workspace, &self.step.uses, &self.step.action);
         let is_read = |action: &ActionDefinition| action.effect == Effect::Read;
@@ -245,7 +244,7 @@ impl Call {
     }
 }
 
-/// The failure of a request that reached no worker or no tool. An earlier request may have reached one.
+/// Returns the failure for a request that did not reach a worker or tool. An earlier request may have reached one.
 fn unsent(failure: Failure, before: Before) -> Failure {
     Failure {
         outcome: if before == Before::Never {
@@ -258,12 +257,12 @@ fn unsent(failure: Failure, before: Before) -> Failure {
     }
 }
 
-/// The meaning of a request that got no reply.
+/// Interprets a request that received no reply.
 fn unanswered(error: RequestError, How { apart, before }: How) -> Result<Answered, Failure> {
     let asked = before != Before::Never;
     match error {
-        // After a lost connection the workers are reconnecting too, and one of them may still
-        // be working on the call.
+        // After a connection loss, the workers are also reconnecting, and one of them may still be handling the
+        // call.
         RequestError::NoResponders { .. }
         | RequestError::NotConnected { .. }
         | RequestError::Unavailable(_)
@@ -272,14 +271,14 @@ fn unanswered(error: RequestError, How { apart, before }: How) -> Result<Answere
             Ok(Answered::InProgress)
         }
         RequestError::NoResponders { subject } => {
-            let message = format!("no worker serves `{subject}`");
+            let message = format!("no worker is connected for `{subject}`");
             let failure = Failure {
                 retryable: true,
                 ..Failure::permanent("NO_WORKER", &message, EffectOutcome::NotDone)
             };
             Err(unsent(failure, before))
         }
-        // The case is the same as for a worker that is still working.
+        // Treat this like a worker that is still working.
         RequestError::NotConnected { .. } if asked => Ok(Answered::InProgress),
         error @ RequestError::NotConnected { .. } => {
             Err(unreachable(&error, EffectOutcome::NotDone))

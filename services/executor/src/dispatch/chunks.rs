@@ -1,8 +1,8 @@
-//! One request to a worker and its reply, in chunks if they are too large for a message.
-//! `shared/skills/README.md` defines the protocol.
+//! One request to a worker and its reply, chunked if they are too large for one message. `shared/skills/README.md`
+//! defines the protocol.
 //!
-//! A large call is announced on a subject that only workers with this extension subscribe to, and nothing
-//! can happen before its last chunk is sent.
+//! A large call is announced on a subject that only workers with this extension subscribe to. It can have no effect
+//! until its last chunk is sent.
 
 use std::time::Duration;
 
@@ -23,22 +23,22 @@ const OFFSET: &str = "Cp-Offset";
 const UPLOAD: &str = "Cp-Upload";
 const DOWNLOAD: &str = "Cp-Download";
 
-/// The largest call that is sent as one message. The rest of the message is for headers.
+/// The largest call that is sent as one message. The remaining space is reserved for headers.
 const INLINE_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 16 * 1024;
 const CHUNK_BYTES: usize = 512 * 1024;
 
-/// The time limit for one chunk. A worker needs no work to accept or return it.
+/// The timeout for one chunk. Accepting or returning a chunk requires no processing by the worker.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Limits the large replies that this process receives at once, and with them its memory.
+/// Limits concurrent downloads of large replies, to bound this process's memory use.
 static DOWNLOADS: Semaphore = Semaphore::const_new(16);
 
 pub(super) enum ExchangeError {
-    /// A request failed, with the same meaning as for a call in one message.
+    /// A request failed, with the same meaning as for an unchunked call.
     Request(RequestError),
     /// The worker did not receive the whole call, so this request had no effect.
     NotDelivered(Failure),
-    /// The worker replied, but the reply cannot be read.
+    /// The worker replied, but the reply is unreadable.
     Reply(Failure),
 }
 
@@ -114,12 +114,13 @@ impl Transfer<'_> {
         if matches!(sent, Err(RequestError::NoResponders { .. }))
             && subscribed(self.journal, &self.subject).await == Some(Subscribed::Yes)
         {
-            // The worker may have started between the two requests.
+            // The worker may have started up between the two requests.
             sent = self.journal.request(offer).await;
             if matches!(sent, Err(RequestError::NoResponders { .. })) {
                 let message = format!(
-                    "the call has {length} bytes, and the worker for `{}` accepts at most {INLINE_BYTES_MAX}: \
-                     upgrade its kit, and regenerate the broker's configuration with `controlplane broker-config`",
+                    "the call is {length} bytes, but the worker for `{}` accepts at most \
+                     {INLINE_BYTES_MAX}: upgrade its worker kit and regenerate the broker's configuration \
+                     with `controlplane broker-config`",
                     self.subject
                 );
                 let failure =
@@ -139,10 +140,10 @@ impl Transfer<'_> {
 
     async fn download(&self, id: &str, announcement: &Reply) -> Result<Bytes, Failure> {
         let length = announcement.header(LENGTH).and_then(|it| it.parse().ok());
-        let length: usize =
-            length.ok_or_else(|| invalid("a reply in chunks needs a number in `Cp-Length`"))?;
+        let length: usize = length
+            .ok_or_else(|| invalid("a chunked reply requires a numeric `Cp-Length` header"))?;
         if length > RESULT_BYTES_MAX {
-            // A request for the end lets the worker release the reply.
+            // Requesting the end offset lets the worker release the reply.
             let _ = self.journal.request(self.chunk(id, length)?).await;
             return Err(Failure::result_too_large(length));
         }
@@ -151,7 +152,7 @@ impl Transfer<'_> {
         while body.len() < length {
             let request = self.chunk(id, body.len())?;
             let chunk = match self.journal.request(request.clone()).await {
-                // The reply to another call may have ended the shared connection.
+                // The reply to another call may have closed the shared connection.
                 Err(RequestError::Ended { .. }) => {
                     let apart = true;
                     self.journal.request(Request { apart, ..request }).await
@@ -161,7 +162,7 @@ impl Transfer<'_> {
             let chunk = chunk.map_err(|error| lost("reply", &error))?.payload;
             if chunk.is_empty() || chunk.len() > length - body.len() {
                 return Err(invalid(
-                    "the chunks of the reply do not add up to `Cp-Length`",
+                    "the total size of the reply's chunks does not match `Cp-Length`",
                 ));
             }
             body.extend_from_slice(&chunk);
@@ -169,12 +170,11 @@ impl Transfer<'_> {
         Ok(body.into())
     }
 
-    /// The request for one chunk. The worker chooses `id`, so it must not lead to another subject.
+    /// Builds the request for one chunk. The worker chooses `id`, which is validated so that it cannot address
+    /// another subject.
     fn chunk(&self, id: &str, offset: usize) -> Result<Request, Failure> {
         if !(1..=64).contains(&id.len()) || !id.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-            return Err(invalid(
-                "the id of a transfer must be 1 to 64 letters and digits",
-            ));
+            return Err(invalid("a transfer ID must be 1 to 64 letters and digits"));
         }
         Ok(Request {
             subject: format!("{}.{id}", self.subject),

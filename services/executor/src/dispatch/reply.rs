@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::{Answered, Done};
 
-/// A reply without its optional fields. It has exactly one of these.
+/// A reply without its optional fields. It must contain exactly one of these fields.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 enum WorkerReply {
@@ -26,7 +26,7 @@ enum WorkerReply {
     Accepted(Accepted),
 }
 
-/// The step will be completed later, by the holder of the token.
+/// The holder of the token will complete the step later.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Accepted {
@@ -80,19 +80,19 @@ pub(super) fn read(payload: &[u8]) -> Result<Answered, Failure> {
             within_ms: accepted.expires_after_ms.unwrap_or(ACCEPTED_MS_DEFAULT),
         })),
         Err(error) => Err(invalid(&format!(
-            "the answer is not `output`, `error`, `inProgress` or `accepted`: {error}"
+            "the reply must contain exactly one of `output`, `error`, `inProgress` and `accepted`: {error}"
         ))),
     }
 }
 
 fn failure(error: WorkerError, native: Option<Value>, unavailable: Option<Unavailable>) -> Failure {
-    // Short numbers take more room in an event than in JSON.
+    // Short numbers take more space in an event than in JSON.
     let bytes = native.as_ref().map_or(0, size);
     if bytes > RESULT_BYTES_MAX {
         return Failure::result_too_large(bytes);
     }
     if (error.message.iter().chain([&error.code])).any(|text| decimal::digits(text).is_some()) {
-        return invalid("the `code` and the `message` of an error must be strings");
+        return invalid("the `code` and `message` of an error must be strings");
     }
     let unavailable = unavailable.filter(|_| !error.may_have_been_done);
     Failure {
@@ -104,8 +104,8 @@ fn failure(error: WorkerError, native: Option<Value>, unavailable: Option<Unavai
             .message
             .map(|text| text.chars().take(MESSAGE_CHARS_MAX).collect()),
         retryable: error.retryable,
-        // A worker that reports an error states that the effect has not happened, unless it says
-        // that it cannot tell.
+        // A worker error means that the effect did not happen, unless the worker reports that the outcome is
+        // unknown.
         outcome: if error.may_have_been_done {
             EffectOutcome::Unknown
         } else {

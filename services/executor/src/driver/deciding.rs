@@ -1,4 +1,4 @@
-//! The inputs of a decision besides the state.
+//! The inputs to a decision other than the execution's state.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ use crate::{calls::Calls, held::Deliveries};
 pub(super) struct Deciding<'a> {
     pub owner: Incarnation,
     pub held: &'a Deliveries,
-    /// The timers that have fired and were not yet considered in a decision.
+    /// The timers that have fired since the last decision.
     pub timers: &'a BTreeSet<String>,
     pub calls: &'a Calls,
     /// The secret that completion tokens are derived from.

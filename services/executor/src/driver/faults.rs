@@ -1,4 +1,4 @@
-//! The treatment of wake-ups when something fails, for now or for good.
+//! Handles wake-ups after a transient or permanent failure.
 
 use std::time::Duration;
 
@@ -10,8 +10,8 @@ use host::{
 use super::Driver;
 
 impl Driver<'_> {
-    /// Reacts to a fault. After a transient one the wake-ups return soon. Otherwise the fault is
-    /// reported, and they are put off or, after an incident, acknowledged.
+    /// Handles a failure. After a transient error, the wake-ups are redelivered shortly. Otherwise the error is
+    /// reported and the wake-ups are postponed, or acknowledged if an incident was raised.
     pub(super) async fn give_up(&mut self, trouble: Trouble) {
         self.execution.distrust();
         if matches!(trouble, Trouble::Poison { .. }) {
@@ -37,8 +37,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns the wake-ups if no attempt is running. Otherwise they are kept, because this process
-    /// also ends the attempts that it started.
+    /// Returns the wake-ups to the broker if no attempt is running. Otherwise keeps them, because this process must
+    /// finish the attempts that it started.
     async fn later(&self) {
         if self.calls.is_idle() {
             self.held.give_back(RETRY_AFTER, self.host.ack_wait).await;
@@ -47,7 +47,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Replaces each wake-up by a timer. A wake-up that is merely delayed would still count as pending.
+    /// Replaces each wake-up with a timer. A wake-up whose redelivery is only delayed would still count as pending.
     async fn much_later(&self) {
         if !self.calls.is_idle() {
             return self.later().await;

@@ -1,4 +1,4 @@
-//! The incident about a rollback that left an effect in place.
+//! The incident for a rollback that left an effect uncompensated.
 
 use contracts::subject::AggregateId;
 use domain::{
@@ -11,7 +11,7 @@ use host::{
     trouble::Trouble,
 };
 
-/// The number of failures that one incident lists. `execution.get` has all of them.
+/// The maximum number of failures listed in one incident. `execution.get` returns all of them.
 const LISTED_MAX: usize = 3;
 
 /// Raises one incident for a failed run whose compensations did not all succeed.

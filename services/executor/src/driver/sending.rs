@@ -1,5 +1,5 @@
-//! Sends the effect of a stored start once. It is not sent if another process may have taken the
-//! attempt over, or if the skill or the policy has changed.
+//! Dispatches the effect of a stored start event once. The effect is not sent if another process may have taken
+//! over the attempt, or if the skill or the policy has changed.
 
 use std::sync::Arc;
 
@@ -21,23 +21,23 @@ use crate::{
     dispatch::{self, Call},
 };
 
-/// The start of a step, with the id of its stored event.
+/// A step's start event and its stored ID.
 pub(super) struct Start {
     pub started: Arc<StepStarted>,
     pub stored: EventId,
 }
 
-/// The effect of a stored start.
+/// The effect of a stored start event.
 enum Effect {
     Call(Box<Call>),
-    /// The step ends by itself, and the execution waits for that.
+    /// The step completes without a call, and the execution waits for it.
     None,
     Impossible(&'static str),
 }
 
 impl Driver<'_> {
-    /// Runs the effect of a start that has just been stored. If storing it took long, the catalogue
-    /// and the log are checked again first: the attempt may have been taken over or called off.
+    /// Runs the effect of a start event that was just stored. If storing it was slow, first rechecks the catalog
+    /// and the log, because the attempt may have been taken over or canceled.
     pub(super) async fn send(
         &mut self,
         start: Start,
@@ -50,15 +50,15 @@ impl Driver<'_> {
             self.dispatch(start, catalogue);
             return Ok(());
         }
-        // A takeover is not checked again, because the effect was permitted when it began.
+        // A takeover is not rechecked, because the effect was allowed when it first started.
         let has_changed = !started.takeover && self.has_changed(started, catalogue).await?;
         if !self.is_at(started).await? {
-            // Another process has taken the attempt over and sends it.
+            // Another process has taken over the attempt and will dispatch it.
             return Ok(());
         }
         if !self.held.holds(cause, self.host.ack_wait) {
-            // Paused since it was stored, for so long that it may be another's by now: whoever is
-            // given the wake-up takes it over.
+            // This process stalled for so long after storing the start that it may have lost the wake-up. The
+            // process that receives the wake-up takes over the attempt.
             return Ok(());
         }
         let unsent = if self.moves(&started.step_id) {
@@ -78,14 +78,14 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Returns `true` if the step ends by itself, so that nothing is sent.
+    /// Returns `true` if the step completes without a call, so that nothing is sent.
     fn ends_by_itself(&self, started: &StepStarted) -> bool {
         let run = self.execution.state.known().and_then(|known| known.run());
         let step = run.and_then(|run| run.judged.compiled.plan.step(&started.step_id));
         step.is_some_and(steps::ends_by_itself)
     }
 
-    /// Returns `true` if the execution has not stopped in the meantime, or if the step undoes another.
+    /// Returns `true` if the execution has not been stopped, or if the step is a compensation step.
     fn moves(&self, step: &StepId) -> bool {
         let known = self.execution.state.known();
         known.is_some_and(|known| {
@@ -94,8 +94,7 @@ impl Driver<'_> {
         })
     }
 
-    /// Returns `true` if an attempt that this process started is still the current one, according
-    /// to the leader.
+    /// Returns `true` if an attempt that this process started is still current, according to the leader.
     async fn is_at(&mut self, started: &StepStarted) -> Result<bool, Trouble> {
         self.reload().await?;
         let run = self.execution.state.known().and_then(|known| known.run());
@@ -104,8 +103,8 @@ impl Driver<'_> {
         Ok(attempt.is_some_and(|attempt| attempt.number == started.attempt))
     }
 
-    /// Returns `true` if the skill or the policy has changed while the start was being stored, or a hold
-    /// was placed.
+    /// Returns `true` if the skill or the policy changed, or a hold was placed, while the start event was being
+    /// stored.
     async fn has_changed(
         &self,
         started: &StepStarted,
@@ -127,12 +126,12 @@ impl Driver<'_> {
             || catalogue.policy_version(workspace) != decided_on.policy_version(workspace))
     }
 
-    /// Runs the effect of a stored start.
+    /// Runs the effect of a stored start event.
     fn dispatch(&mut self, start: Start, catalogue: &Arc<Catalogue>) {
         let started = &start.started;
         tracing::debug!(
             step = %started.step_id, attempt = started.attempt, takeover = started.takeover,
-            "dispatches"
+            "dispatching"
         );
         let (step, attempt) = (started.step_id.clone(), started.attempt);
         match self.effect(start, catalogue) {
@@ -162,9 +161,9 @@ impl Driver<'_> {
         if skill.is_some_and(|skill| skill.entry_point.ends_by_itself()) {
             return Effect::None;
         }
-        // The inputs are the ones that the start was decided on.
+        // These are the same inputs that the start was decided on.
         let Ok(inputs) = known.effective_of(step).inputs() else {
-            return Effect::Impossible("its inputs cannot be bound");
+            return Effect::Impossible("the step's inputs cannot be resolved");
         };
         Effect::Call(Box::new(Call {
             journal: Arc::clone(&self.host.journal),
@@ -185,7 +184,7 @@ impl Driver<'_> {
     }
 }
 
-/// The completion token of an attempt. It cannot be computed without the secret.
+/// Returns the completion token of an attempt, which cannot be computed without the secret.
 pub(super) fn token(secret: &[u8; 32], step: &StepId, attempt: u32) -> String {
     let attempt = attempt.to_be_bytes();
     Digest::of_parts([secret.as_slice(), step.as_str().as_bytes(), &attempt]).to_string()

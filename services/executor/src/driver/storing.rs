@@ -1,4 +1,4 @@
-//! Reads and appends of the driven execution.
+//! Reads and appends the events of the execution being driven.
 
 use contracts::{
     event::Event,
@@ -19,18 +19,19 @@ use telemetry::trace::told::Parent;
 use super::{Driver, FACTS_AGE_MAX, deciding::Deciding};
 use crate::held::Lead;
 
-/// The largest event whose values may stay in memory twice. A new copy of the state shares its values instead.
+/// The largest event whose values may be duplicated in memory. For larger events, a new copy of the state is made,
+/// which shares the values.
 const KEPT_TWICE_BYTES_MAX: usize = 4096;
 
 impl Driver<'_> {
-    /// Brings the state up to date if it may be behind the held wake-ups or behind the leader.
+    /// Refreshes the state if it may lag behind the held wake-ups or the leader.
     pub(super) async fn refresh(&mut self) -> Result<(), Trouble> {
         let version = self.held.version();
         let refreshing = self.execution.refresh(self.host, &self.aggregate, version);
         Ok(refreshing.await?)
     }
 
-    /// Loads the leader's state.
+    /// Loads the state from the leader.
     pub(super) async fn reload(&mut self) -> Result<(), Trouble> {
         let loading = self
             .execution
@@ -39,13 +40,13 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// The instant of a decision.
+    /// Returns the timestamp for a decision.
     pub(super) fn instant(&self) -> Timestamp {
         self.execution.instant(self.host.now(), self.due)
     }
 
-    /// Stores one event and returns its id. Returns `None` if another process wrote first: the
-    /// decision must then be made again, on a refreshed state.
+    /// Stores one event and returns its ID. Returns `None` if another process wrote first, in which case the caller
+    /// must refresh the state and decide again.
     pub(super) async fn append(
         &mut self,
         event: Event,
@@ -67,12 +68,12 @@ impl Driver<'_> {
         }
     }
 
-    /// Stores an event together with those that follow from it.
+    /// Stores an event in one batch with the events that follow from it.
     ///
-    /// Each next event is decided on the state that the previous one leads to. The last one is at
-    /// most the first start of a step, because its effect has to be sent next. Returns the events
-    /// that are known to be stored, which may be only the first ones, for example if the catalogue's
-    /// confirmation is too old by then. All others have to be decided again.
+    /// Each event is decided on the state that the previous one produces. The batch ends no later than the first
+    /// step start, whose effect must be sent next. Returns the events that are known to be stored. This may be only
+    /// a prefix of the batch, for example if the catalog's confirmation has become stale. The remaining events must
+    /// be decided again.
     pub(super) async fn store_ahead(
         &mut self,
         event: (Event, Parent),
@@ -102,7 +103,7 @@ impl Driver<'_> {
                 failpoint::reach("before-started-stored");
                 break;
             }
-            // The other decided events are still due after this one.
+            // Any other decided events are still due after this one.
             let due = deciding.decide(&state, &facts.catalogue, now);
             next = due
                 .into_iter()

@@ -1,4 +1,4 @@
-//! The waits of an execution: a durable timer for each, or a nap if the wait is short.
+//! Implements an execution's waits, each as a durable timer or, if it is short, as an in-process sleep.
 
 use std::time::Duration;
 
@@ -10,12 +10,11 @@ use tokio::time::Instant;
 
 use super::Driver;
 
-/// The shortest wait that gets a durable timer. During a shorter one the process sleeps and keeps
-/// its wake-up.
+/// The shortest wait that gets a durable timer. For shorter waits, the process sleeps and keeps its wake-up.
 const SLEEP_MS_MAX: u64 = 2000;
 
 impl Driver<'_> {
-    /// Arms a timer for everything that the execution waits for. Short waits lead to a nap instead.
+    /// Sets a timer for everything that the execution is waiting for. Returns a `Nap` for short waits instead.
     pub(super) async fn arm(&mut self) -> Result<Option<Nap>, Trouble> {
         let Confirmed { catalogue, .. } = self.facts().await?;
         let now = self.instant();
@@ -33,22 +32,22 @@ impl Driver<'_> {
             let key = Left::key(&left.step, left.attempt);
             let timer = self.timer(key, left.due, left.after_ms);
             self.arm_once(Timer {
-                // Other processes may arm the same timer again, which must not postpone it.
+                // Other processes may set the same timer again, which must not postpone it.
                 stays: true,
                 ..timer
             })
             .await?;
         }
         Ok(nap.map(|due| Nap {
-            // A nap lasts at least a millisecond, so that the driver cannot spin.
+            // Sleep for at least a millisecond, so that the driver cannot busy-loop.
             length: Duration::from_millis(due.since_ms(now).max(1)),
             due,
         }))
     }
 
-    /// Arms the timer that fires when a hold is lifted, if steps wait for one. Returns `true` if it was not
-    /// armed before. The hold may have been lifted in the meantime, so the execution is then decided
-    /// again, on a catalogue that is confirmed after this.
+    /// Sets the timer that fires when a hold is lifted, if any steps are waiting for that. Returns `true` if the
+    /// timer is new. Because the hold may have been lifted in the meantime, the caller then decides again, using a
+    /// catalog confirmed after this call.
     pub(super) async fn await_lift(&mut self) -> Result<bool, Trouble> {
         let now = self.instant();
         let Some(due) = waits::held(&self.execution.state, now) else {
@@ -76,7 +75,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Returns `false` if this driver has armed the same timer before.
+    /// Sets a timer. Returns `false` if this driver has already set the same one.
     async fn arm_once(&mut self, timer: Timer) -> Result<bool, Trouble> {
         let armed = self.armed.get(&timer.key);
         if armed.is_some_and(|armed| armed.due == timer.due) {
@@ -94,24 +93,24 @@ impl Driver<'_> {
     }
 }
 
-/// A timer that was armed.
+/// A timer that has been set.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Armed {
     pub due: Timestamp,
-    /// True if the timer keeps its first time when it is armed again.
+    /// True if the timer keeps its original due time when it is set again.
     pub stays: bool,
 }
 
-/// A short sleep that replaces a durable timer.
+/// A short in-process sleep that replaces a durable timer.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Nap {
     length: Duration,
-    /// The time until which the driver waits. Decisions after the nap are dated no earlier, even if
-    /// the clock was changed in the meantime, so that the wait is over as after a timer.
+    /// The end of the wait. Decisions after the sleep are timestamped no earlier than this, even if the clock has
+    /// changed, so that the wait counts as elapsed, as it would after a timer.
     due: Timestamp,
 }
 
-/// Sleeps until the wait is over, or for ever if there is no nap.
+/// Sleeps until the wait is over, or forever if `nap` is `None`.
 pub(super) async fn sleep(nap: Option<Nap>) -> Timestamp {
     match nap {
         Some(nap) => {
