@@ -1,13 +1,13 @@
-//! `execution get|start|cancel`. Votes and watching are in `vote` and `watch`.
+//! `execution get|start|cancel`. Voting and watching are in `vote` and `watch`.
 //!
 //! * [`list`]: `execution list`
-//! * [`explain`]: what an execution waits for
-//! * [`view`]: an execution as people see it
+//! * [`explain`]: what an execution is waiting for
+//! * [`view`]: text output for an execution
 //! * [`run`]: pause, resume and retry
-//! * [`resolve`]: what became of a step
-//! * [`correct`]: other inputs for a step
+//! * [`resolve`]: records the actual outcome of a step
+//! * [`correct`]: replaces a step's inputs
 //! * [`tell`]: signals and comments
-//! * [`many`]: the same for several executions
+//! * [`many`]: bulk operations
 
 mod correct;
 mod explain;
@@ -38,87 +38,87 @@ use crate::{failure::Failure, session::Global, vote, watch};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Show one execution
+    /// Show an execution
     Get {
-        /// Its id, as `intent submit` and `execution list` show it
+        /// Execution ID, as shown by `intent submit` and `execution list`
         execution: ExecutionId,
-        /// Show the inputs and the output of each step too
+        /// Include the inputs and output of each step
         #[arg(long)]
         payloads: bool,
-        /// Show nothing older than this position, as an earlier answer names it
+        /// Return data at least as recent as this log position, taken from an earlier response
         #[arg(long, value_name = "POSITION")]
         at_least: Option<Positions>,
     },
-    /// Say what an execution waits for, since when, and what would move it
+    /// Explain what an execution is waiting for, since when, and how to unblock it
     Explain {
-        /// Its id
+        /// Execution ID
         execution: ExecutionId,
     },
-    /// List executions, the newest first
+    /// List executions, newest first
     List(Box<list::Args>),
-    /// Show what waits for a vote, and vote for it
+    /// Review and approve a pending step
     Approve(vote::Approve),
-    /// Show what waits for a vote, and vote against it, which ends the run
+    /// Review and reject a pending step, which ends the run
     Reject(vote::Reject),
-    /// Start what was submitted with `--start manual` and is verified
+    /// Start a verified execution that was submitted with `--start manual`
     Start {
-        /// Its id
+        /// Execution ID
         execution: ExecutionId,
-        /// May tighten what the intent asked for, never loosen it
+        /// Mode to run in; it can be stricter than the intent's mode, but not more permissive
         #[arg(long, value_parser = mode)]
         mode: Option<Mode>,
     },
-    /// Start nothing more; what is in flight still ends
+    /// Cancel executions; running steps finish, but no new steps start
     Cancel {
         #[command(flatten)]
         which: Box<Which>,
-        /// Why, for the record
+        /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Start nothing more until it is resumed; what is in flight still ends
+    /// Pause executions; running steps finish, but no new steps start until they are resumed
     Pause {
         #[command(flatten)]
         which: Box<Which>,
-        /// Why, for the record
+        /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Let a paused execution go on
+    /// Resume paused executions
     Resume {
         #[command(flatten)]
         which: Box<Which>,
     },
-    /// Let a failed execution go on from what it had not done
+    /// Retry failed executions, starting from their unfinished steps
     Retry {
         #[command(flatten)]
         which: Box<Which>,
-        /// Why, for the record
+        /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
-        /// Do this step again although it may have been done already; may be repeated. It is asked
-        /// for where there is a terminal
+        /// Run this step again even though it may already have taken effect; may be repeated. In a terminal, you
+        /// are prompted instead
         #[arg(long, value_name = "STEP", value_delimiter = ',')]
         confirm: Vec<StepId>,
-        /// Do this step again although it was done, and all that was done after it
+        /// Run this completed step again, along with all steps that ran after it
         #[arg(long, value_name = "STEP")]
         from: Option<StepId>,
-        /// Other inputs for steps that are still to be done: an object with all inputs of each, by step, as
-        /// a file, `-` for standard input, or the JSON itself
+        /// New inputs for unfinished steps, as an object that maps each step ID to its complete inputs: a file, `-`
+        /// for standard input, or inline JSON
         #[arg(long, value_name = "FILE|JSON")]
         inputs: Option<String>,
     },
-    /// Give a step that waits for votes other inputs; they are judged and voted on anew
+    /// Replace the inputs of a step that is pending approval; policy evaluation and voting start again
     Correct(Box<correct::Args>),
-    /// Say what became of a step that failed or may have been done; then its execution goes on
+    /// Record the actual outcome of a step that failed or has an unknown outcome, and resume its execution
     Resolve(Box<resolve::Args>),
-    /// Tell an execution of what happened outside, where a step waits for that or will
+    /// Send a signal about an external event to an execution that is waiting for it, now or in a later step
     Signal(tell::Signal),
-    /// Say more about an execution to whoever decides on it
+    /// Add a comment to an execution for its approvers
     Comment(tell::Comment),
-    /// Follow an execution until it ends
+    /// Follow an execution until it finishes
     Watch {
-        /// Its id
+        /// Execution ID
         execution: ExecutionId,
     },
 }
@@ -186,7 +186,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 many::run(Deed::Retry, *which, reason, global).await
             }
             None => Err(Failure::Usage(
-                "`--confirm`, `--from` and `--inputs` are for the steps of one execution: name that one"
+                "`--confirm`, `--from` and `--inputs` apply to a single execution: specify exactly one"
                     .to_owned(),
             )),
         },
@@ -249,7 +249,7 @@ async fn cancel(
     let screen = session.screen;
     screen.answer(&output, || {
         format!(
-            "cancel requested  {execution_id}  {}",
+            "cancellation requested  {execution_id}  {}",
             screen.state(output.status.as_str())
         )
     });

@@ -1,4 +1,4 @@
-//! Reasons why a command did not do what was asked. Each kind has its own exit code.
+//! The ways a command can fail, and their exit codes.
 
 use std::{error::Error, process::ExitCode};
 
@@ -11,17 +11,16 @@ use crate::screen::{Screen, plain};
 /// The meaning of the exit codes, for `--help`.
 pub const EXIT_CODES: &str = "\
 Exit codes:
-  0  done
-  1  refused or failed, or differences were found
-  2  wrong usage, or it cannot be decided
-  3  the control plane cannot be reached";
+  0  success
+  1  the request was rejected or failed, or differences were found
+  2  invalid usage, or the result could not be determined
+  3  the control plane is unreachable";
 
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
     #[error("{}", .0.title)]
     Refused(Box<Refusal>),
-    /// The command ended with another result than was asked for. Details were printed when they
-    /// arose.
+    /// The command did not achieve the requested result. Any details have already been printed.
     #[error("{0}")]
     Unsuccessful(String),
     #[error("{0}")]
@@ -32,17 +31,17 @@ pub enum Failure {
         #[source]
         source: Box<dyn Error + Send + Sync>,
     },
-    /// The command cannot decide the question that it was asked.
+    /// The command could not determine a result.
     #[error("{0}")]
     Undecided(#[source] Box<dyn Error + Send + Sync>),
-    #[error("stopped before it was done")]
+    #[error("interrupted")]
     Interrupted,
     #[error(transparent)]
     Other(#[from] anyhow::Error),
 }
 
-/// A problem as a server sent it. More tolerant than `contracts::problem::Problem`: a newer
-/// server may know codes that this build does not.
+/// An error response from the server. More lenient than `contracts::problem::Problem`, because a newer server may
+/// send codes that this build does not recognize.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Refusal {
@@ -77,7 +76,7 @@ impl Failure {
         })
     }
 
-    /// True if the request may have been carried out despite the failure.
+    /// Returns true if the request may have taken effect despite the failure.
     pub fn may_be_done(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
@@ -90,7 +89,7 @@ impl Failure {
         }
     }
 
-    /// Prints the failure once, on standard error.
+    /// Prints the failure once, to standard error.
     pub fn tell(&self, screen: Screen) {
         if screen.is_json() {
             eprintln!("{}", self.to_json());
@@ -105,7 +104,7 @@ impl Failure {
     fn chain(&self) -> String {
         let mut text = self.to_string();
         let mut source = match self {
-            // The variant is transparent, so its chain begins one level below.
+            // This variant is transparent, so its source chain starts one level down.
             Self::Other(error) => error.source(),
             Self::Undecided(error) => error.source(),
             Self::Refused(_)
@@ -139,17 +138,17 @@ impl Failure {
 }
 
 impl Refusal {
-    /// The detail, every finding and the advice, a line each.
+    /// Formats the detail, each finding and the advice on separate lines.
     pub fn explained(&self) -> String {
         let mut lines = vec![format!("  {} ({})", plain(&self.detail), plain(&self.code))];
-        // The detail already names a fault of the whole input, such as a missing signature.
+        // Skip findings about the whole input, such as a missing signature, that the detail already includes.
         let is_said = |finding: &Finding| {
             finding.path.is_empty() && self.detail.contains(finding.message.as_str())
         };
         let unsaid = self.findings.iter().filter(|finding| !is_said(finding));
         lines.extend(found(unsaid).map(|line| format!("  {line}")));
         let advice = self.code.parse::<Code>().ok().map(Code::advice);
-        // The advice for an invalid input refers to its findings.
+        // The advice for invalid input refers to the findings, so omit it when there are none.
         let lacks_findings = self.code == Code::InvalidInput.as_str() && self.findings.is_empty();
         if let Some(advice) = advice.filter(|advice| *advice != self.detail && !lacks_findings) {
             lines.push(format!("  {advice}"));
@@ -162,7 +161,7 @@ impl Refusal {
     }
 }
 
-/// Formats findings, one a line, with their paths in a column.
+/// Formats one finding per line, with the paths aligned in a column.
 pub fn found<'a>(
     findings: impl Iterator<Item = &'a Finding> + Clone,
 ) -> impl Iterator<Item = String> {
@@ -179,8 +178,7 @@ pub fn found<'a>(
     })
 }
 
-/// Formats a text of several lines. All lines but the first are indented, so that none of them
-/// looks like a message of its own.
+/// Indents every line but the first, so that none of them looks like a separate message.
 fn lines(text: &str) -> String {
     let lines: Vec<String> = text.lines().map(plain).collect();
     lines.join("\n  ")

@@ -1,5 +1,5 @@
-//! Live feeds: server-sent events that carry complete `CloudEvents`. A broken feed is opened again
-//! and continues from where it was.
+//! Live feeds: server-sent events that carry complete `CloudEvents`. A disconnected feed reconnects and resumes
+//! from its last position.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -17,22 +17,21 @@ use serde_json::{Map, Value};
 
 use crate::{api::Api, failure::Failure};
 
-/// The longest silence before a feed counts as broken. The server sends at least a comment every
-/// 15 s.
+/// The idle time after which a feed is considered disconnected. The server sends at least a comment every 15 s.
 const SILENCE_MAX: Duration = Duration::from_mins(1);
 
-/// The maximum number of times that a broken feed is opened again without an event in between. The
-/// attempts take about 13 s in all, in which the server may have been restarted.
+/// The maximum number of consecutive reconnects without receiving an event. They take about 13 s in total, which
+/// allows for a server restart.
 const REOPENED_MAX: u32 = 7;
 const REOPEN_AFTER_MIN: Duration = Duration::from_millis(100);
 
-/// The longest pause before a feed that has no end is opened again.
+/// The maximum delay before an endless feed reconnects.
 const REOPEN_AFTER_MAX: Duration = Duration::from_secs(5);
 
-/// The longest event in a feed. A stored payload may be longer in JSON.
+/// The maximum size of an event in a feed. A stored payload can grow when encoded as JSON.
 const BLOCK_BYTES_MAX: usize = 2 * journal::object::OBJECT_BYTES_MAX;
 
-/// A `CloudEvent` as the API sends it.
+/// A `CloudEvent` as sent by the API.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct CloudEvent {
     pub id: String,
@@ -47,12 +46,12 @@ pub struct CloudEvent {
 }
 
 impl CloudEvent {
-    /// The name of the event, such as `plan.compiled`.
+    /// Returns the event name, such as `plan.compiled`.
     pub fn name(&self) -> &str {
         self.kind.trim_start_matches("controlPlane.")
     }
 
-    /// The event's kind. `None` if the event is newer than this build.
+    /// Returns the event type, or `None` if this build does not recognize it.
     pub fn known(&self) -> Option<EventName> {
         EventName::parse(self.name())
     }
@@ -61,7 +60,7 @@ impl CloudEvent {
         self.data.get(member)?.as_str()
     }
 
-    /// True if only a retry can follow the event.
+    /// Returns true if only a retry can follow this event.
     pub fn is_end(&self) -> bool {
         match self.known() {
             Some(EventName::ExecutionCompleted | EventName::ExecutionFailed) => true,
@@ -72,59 +71,57 @@ impl CloudEvent {
     }
 }
 
-/// A message of a feed.
+/// A message from a feed.
 #[derive(Debug, Clone)]
 pub enum Item {
     Event(CloudEvent),
-    /// Only in a feed from [`Feed::with_progress`].
+    /// Sent only by feeds created with [`Feed::with_progress`].
     Progress(StepProgress),
 }
 
-/// The degree to which the last event is final.
+/// Whether the last event ends the feed.
 #[derive(PartialEq)]
 enum End {
     No,
-    /// The event ends the execution, unless somebody retries it.
+    /// The event finishes the execution unless it is retried.
     Perhaps,
     Yes,
 }
 
-/// A live feed, from its first event on.
+/// A live feed, starting at its first event.
 pub struct Feed<'a> {
     api: &'a Api,
     path: String,
-    /// The maximum number of times that the feed is opened again without an event in between.
-    /// Absent for a feed without an end, which is always opened again.
+    /// The maximum number of consecutive reconnects without an event. `None` for an endless feed, which always
+    /// reconnects.
     reopened_max: Option<u32>,
     response: Option<reqwest::Response>,
     unread: Vec<u8>,
     ready: VecDeque<Item>,
     last: Option<String>,
     reopened: u32,
-    /// True once the feed has been open. The server was there a moment ago then, so a failure may
-    /// pass.
+    /// True once the feed has connected. The server was recently reachable, so later failures may be transient.
     opened: bool,
     end: End,
-    /// `tells` asks for a message when the connection is lost. `told` is true once it was printed.
+    /// `tells` enables a message when the connection is lost. `told` is true once it has been printed.
     tells: bool,
     told: bool,
 }
 
 impl<'a> Feed<'a> {
-    /// The events of an execution, until it ends.
+    /// Returns a feed of an execution's events, until it finishes.
     pub fn of(api: &'a Api, execution: ExecutionId) -> Self {
         let path = format!("/v1/executions/{execution}/events");
         Self::at(api, path, Some(REOPENED_MAX))
     }
 
-    /// The events of an execution and the progress of its steps, until it ends.
+    /// Returns a feed of an execution's events and step progress, until it finishes.
     pub fn with_progress(api: &'a Api, execution: ExecutionId) -> Self {
         let path = format!("/v1/executions/{execution}/events?progress=true");
         Self::at(api, path, Some(REOPENED_MAX))
     }
 
-    /// A feed without an end. With `tells`, it reports on standard error when the connection is
-    /// lost, and when it is back.
+    /// Returns an endless feed. If `tells` is set, it reports disconnects and reconnects on standard error.
     pub fn endless(api: &'a Api, path: String, tells: bool) -> Self {
         Self {
             tells,
@@ -149,7 +146,7 @@ impl<'a> Feed<'a> {
         }
     }
 
-    /// Waits for the next event. Returns `None` after the event that ends the execution.
+    /// Waits for the next event. Returns `None` after the execution's final event.
     pub async fn next(&mut self) -> Result<Option<CloudEvent>, Failure> {
         loop {
             match self.next_item().await? {
@@ -180,7 +177,7 @@ impl<'a> Feed<'a> {
             match self.end {
                 End::No => {}
                 End::Perhaps => {
-                    // A new connection shows whether more events follow.
+                    // Reconnect to find out whether more events follow.
                     self.end = End::No;
                     self.response = None;
                     self.unread.clear();
@@ -191,7 +188,7 @@ impl<'a> Feed<'a> {
         }
     }
 
-    /// The position of the log at the last event.
+    /// Returns the log position of the last event.
     pub fn position(&self) -> Option<Positions> {
         self.last.as_deref()?.parse().ok()
     }
@@ -207,9 +204,9 @@ impl<'a> Feed<'a> {
         };
         self.opened = true;
         if std::mem::take(&mut self.told) {
-            eprintln!("connected again");
+            eprintln!("reconnected");
         }
-        // The status says that no event follows the last one.
+        // This status means that there are no more events.
         if response.status() == StatusCode::NO_CONTENT {
             self.end = End::Yes;
             return Ok(());
@@ -218,7 +215,7 @@ impl<'a> Feed<'a> {
         if let Ok(Ok(Some(bytes))) = silence {
             self.unread.extend_from_slice(&bytes);
             self.response = Some(response);
-            // Searching all of a large event again for each chunk would take quadratic time.
+            // Rescanning a large event for every chunk would take quadratic time.
             if !bytes.contains(&b'\n') && self.unread.len() <= BLOCK_BYTES_MAX {
                 return Ok(());
             }
@@ -227,17 +224,17 @@ impl<'a> Feed<'a> {
         self.broke().await
     }
 
-    /// Pauses before the feed continues after the last complete event.
+    /// Backs off before the feed resumes after the last complete event.
     async fn broke(&mut self) -> Result<(), Failure> {
         self.unread.clear();
         self.reopened += 1;
         if self.tells && self.reopened > 2 && !self.told {
-            eprintln!("the control plane does not answer: trying again, from where it was");
+            eprintln!("the control plane is not responding: reconnecting from the last position");
             self.told = true;
         }
         if self.reopened_max.is_some_and(|max| self.reopened > max) {
             return Err(Failure::Unsuccessful(
-                "the live feed ends again and again: watch again later".to_owned(),
+                "the live feed keeps disconnecting: try again later".to_owned(),
             ));
         }
         let doubled = 2_u32.saturating_pow(self.reopened - 1);
@@ -249,7 +246,7 @@ impl<'a> Feed<'a> {
         Ok(())
     }
 
-    /// Parses all complete events. An empty line ends each of them.
+    /// Parses all complete events. Each is terminated by an empty line.
     fn take_blocks(&mut self) -> Result<(), Failure> {
         while let Some(end) = find(&self.unread, b"\n\n") {
             let block: Vec<u8> = self.unread.drain(..end + 2).collect();
@@ -260,13 +257,13 @@ impl<'a> Feed<'a> {
             self.ready.extend(event);
         }
         if self.unread.len() > BLOCK_BYTES_MAX {
-            return Err(unreadable("an event has no end"));
+            return Err(unreadable("an event exceeds the size limit"));
         }
         Ok(())
     }
 }
 
-/// True for a failure that passes by itself.
+/// Returns true if the failure is transient.
 fn passes(failure: &Failure) -> bool {
     match failure {
         Failure::Unreachable { .. } => true,
@@ -279,8 +276,8 @@ fn passes(failure: &Failure) -> bool {
     }
 }
 
-/// Parses a block into its id and its event. A block without an event may still have an id, which
-/// is the reader's position.
+/// Parses a block into its ID and event. A block without an event can still have an ID, which is the reader's
+/// position.
 fn parse(block: &str) -> Result<(Option<String>, Option<Item>), Failure> {
     let mut id = None;
     let mut is_progress = false;
@@ -297,7 +294,7 @@ fn parse(block: &str) -> Result<(Option<String>, Option<Item>), Failure> {
                 }
                 data.push_str(value);
             }
-            // Comments and other fields are not needed.
+            // Ignore comments and other fields.
             _ => {}
         }
     }
@@ -320,5 +317,5 @@ fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
 }
 
 fn unreadable(why: &str) -> Failure {
-    Failure::Other(anyhow::anyhow!("the live feed cannot be read: {why}"))
+    Failure::Other(anyhow::anyhow!("cannot read the live feed: {why}"))
 }

@@ -1,9 +1,8 @@
-//! `evidence verify`: checks that exactly these events were signed for, and that deciding them
-//! again gives the same result.
+//! `evidence verify`: checks that exactly these events were signed and that replaying them produces the same
+//! decisions.
 //!
-//! No proof can show that nothing was left out. The signer claims it in the line `shown` of the
-//! checkpoint, and anyone who has the whole log can check that claim: `replay --checkpoint` takes
-//! evidence too.
+//! No proof can show that nothing was omitted. The signer asserts completeness in the checkpoint's `shown` line,
+//! and anyone with the full log can check that claim, because `replay --checkpoint` also accepts evidence files.
 
 use std::{path::PathBuf, process::ExitCode};
 
@@ -38,10 +37,10 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// What `evidence get` wrote
+    /// Evidence file written by `evidence get`
     file: PathBuf,
-    /// Check too that the log grew out of the checkpoint in this file, which somebody has kept: without
-    /// one, a log that was made up for the occasion does not show
+    /// Also verify that the log extends this previously saved checkpoint; without one, a fabricated log cannot be
+    /// detected
     #[arg(long, value_name = "FILE")]
     checkpoint: Option<PathBuf>,
     #[command(flatten)]
@@ -54,15 +53,15 @@ pub struct Args {
 struct Verified {
     workspace_id: WorkspaceId,
     execution_id: ExecutionId,
-    /// The version of the last event shown. More events may have followed after `signedAt`.
+    /// The version of the last event in the evidence. More events may have followed after `signedAt`.
     last_version: u64,
     last_event: Option<&'static str>,
     signed_at: Timestamp,
-    /// The time at which the kept checkpoint was signed that the log grew out of.
+    /// When the saved checkpoint that the log extends was signed.
     grown_since: Option<Timestamp>,
-    /// The events in words.
+    /// The audit report built from the events.
     account: Account,
-    /// The questions that no proof answers.
+    /// What the evidence cannot prove.
     not_shown: Vec<&'static str>,
     #[serde(flatten)]
     report: Report,
@@ -71,7 +70,7 @@ struct Verified {
 pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
     let evidence = shown::read(&args.file)?;
     let known = args.keys.needed(global)?;
-    let checkpoint = opened(&known, &evidence.checkpoint, "its checkpoint")?;
+    let checkpoint = opened(&known, &evidence.checkpoint, "the evidence's checkpoint")?;
     is_consistent(&known, &checkpoint, &evidence)?;
     let kept = args.checkpoint.map(|file| args.keys.open(global, &file));
     let kept = kept.transpose()?;
@@ -88,7 +87,7 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
         .filter_map(|evident| evident.entry.recorded.as_ref().ok());
     let (catalogue, others): (Vec<_>, Vec<_>) =
         recorded.partition(|it| it.event.name().aggregate().in_catalogue());
-    // Incidents have histories of their own.
+    // Incidents are separate aggregates with their own histories.
     let own = others
         .into_iter()
         .filter(|it| it.event.name().aggregate() == AggregateKind::Execution);
@@ -126,7 +125,7 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
     Ok(ExitCode::from(verified.report.exit_code()))
 }
 
-/// Checks the unsigned members of the file against its signed checkpoint.
+/// Checks the file's unsigned fields against its signed checkpoint.
 fn is_consistent(
     known: &[Verifier],
     checkpoint: &Checkpoint,
@@ -137,34 +136,33 @@ fn is_consistent(
         .any(|known| known.to_string() == evidence.verifier);
     if names_another_key {
         return Err(Failure::Unsuccessful(
-            "its `verifier` was changed: it is signed with another key, one of those that you trust"
+            "the evidence's `verifier` was modified: the evidence is signed with a different key, which you trust"
                 .to_owned(),
         ));
     }
     let position = evidence.position.as_ref();
     if position.is_some_and(|position| *position != checkpoint.positions()) {
         return Err(Failure::Unsuccessful(
-            "its `position` was changed: its checkpoint is signed for another".to_owned(),
+            "the evidence's `position` was modified: the checkpoint is signed for a different position".to_owned(),
         ));
     }
     Ok(())
 }
 
-/// The questions that the evidence cannot answer.
+/// Lists what the evidence cannot prove.
 fn not_shown(is_kept: bool) -> Vec<&'static str> {
     let mut not_shown = vec![
-        "whether what came from outside is true: votes, texts and workers' answers are as they were \
-         recorded, under the names whose credentials were used",
-        "whether any event was left out: who signs says that these are all; whoever has the whole log can \
-         check that with `replay --checkpoint` and this file",
-        "whether the clocks were right: times are those of the services, and `storedAt` is the broker's \
-         word",
-        "what happened after it was signed",
+        "whether external input is true: votes, request texts and worker responses appear as recorded, \
+         attributed to the principals whose credentials were used",
+        "whether any event was omitted: the signer asserts completeness, which anyone with the full log can \
+         check with `replay --checkpoint` and this file",
+        "whether the clocks were accurate: timestamps come from the services, and `storedAt` comes from the broker",
+        "what happened after the evidence was signed",
     ];
     if !is_kept {
         not_shown.push(
-            "whether this log is the only one: that takes a checkpoint that somebody has kept, with \
-             `--checkpoint`",
+            "whether this is the only version of the log: to check that, pass a previously saved checkpoint \
+             with `--checkpoint`",
         );
     }
     not_shown
@@ -178,8 +176,8 @@ fn grew(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> Result<(),
     });
     if is_older && now.positions() != kept.positions() {
         return Err(Failure::Usage(
-            "the evidence is older than the checkpoint that was kept: name the one that was kept \
-             before it, or have the evidence made anew"
+            "the evidence is older than the saved checkpoint: specify an earlier checkpoint, or export the \
+             evidence again"
                 .to_owned(),
         ));
     }
@@ -188,14 +186,13 @@ fn grew(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> Result<(),
         return Ok(());
     }
     let lines = breaks.iter().map(ToString::to_string);
-    let advice = "have the evidence made anew with `evidence get --checkpoint` and the file that was \
-                  kept";
+    let advice =
+        "export the evidence again with `evidence get --checkpoint` and the saved checkpoint file";
     let lines: Vec<_> = lines.chain([advice.to_owned()]).collect();
     Err(Failure::Unsuccessful(lines.join("\n")))
 }
 
-/// Checks that every event is about the execution and within bounds, because all of them are
-/// decided again.
+/// Checks that every event belongs to the execution and is within limits, because all of them will be replayed.
 fn is_fit(
     workspace: &WorkspaceId,
     execution: ExecutionId,
@@ -206,12 +203,12 @@ fn is_fit(
         return Ok(());
     }
     Err(Failure::Unsuccessful(
-        "something is among its events that is not about this execution, or too large".to_owned(),
+        "the evidence contains an event that is unrelated to this execution or too large"
+            .to_owned(),
     ))
 }
 
-/// Checks the bounds of a policy bundle before it is loaded, because it comes from the party that
-/// is being checked.
+/// Checks a policy bundle's limits before loading it, because it comes from the party being audited.
 fn is_within_bounds(entry: &Entry) -> bool {
     match entry.recorded.as_ref().map(|recorded| &recorded.event) {
         Ok(Event::PolicyActivationRequested(it)) => bounds::findings(&it.bundle).is_empty(),
@@ -223,29 +220,28 @@ impl Verified {
     fn told(&self, screen: Screen) -> String {
         let (workspace, execution) = (&self.workspace_id, self.execution_id);
         let mut lines = vec![format!(
-            "{} {execution} of workspace `{workspace}`",
+            "{} {execution} in workspace `{workspace}`",
             screen.bold("execution  ")
         )];
         if let Some(event) = self.last_event {
             lines.push(format!(
-                "{} `{event}`, version {}; what came after {} is not shown",
+                "{} `{event}`, version {}; events after {} are not included",
                 screen.bold("up to      "),
                 self.last_version,
                 self.signed_at
             ));
         }
         let log = match self.grown_since {
-            Some(at) => format!("grew out of what was kept at {at}"),
-            None => "only who signs vouches for it: name a checkpoint that somebody has kept with \
-                     `--checkpoint`"
+            Some(at) => format!("extends the checkpoint saved at {at}"),
+            None => "attested only by the signer: pass a previously saved checkpoint with `--checkpoint`"
                 .to_owned(),
         };
-        lines.push(format!("{} {log}", screen.bold("the log    ")));
+        lines.push(format!("{} {log}", screen.bold("log        ")));
         lines.push(String::new());
         lines.extend(self.account.lines(screen));
         lines.push(String::new());
         let told = |(index, line): (usize, &&str)| {
-            let topic = if index == 0 { "not shown" } else { "" };
+            let topic = if index == 0 { "not proven" } else { "" };
             screen.told(topic, line)
         };
         lines.extend(self.not_shown.iter().enumerate().map(told));

@@ -1,4 +1,4 @@
-//! `execution correct`: other inputs for a step that waits for votes.
+//! `execution correct`: replaces the inputs of a step that is pending approval.
 
 use std::time::Duration;
 
@@ -16,19 +16,20 @@ use crate::{
     vote::said,
 };
 
-/// The longest wait for the evaluation, which a hold or a pause can delay indefinitely.
+/// How long to wait for policy evaluation, which a hold or a pause can delay indefinitely.
 const EVALUATION_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Its id
+    /// Execution ID
     execution: ExecutionId,
-    /// The step that waits for votes
+    /// Step that is pending approval
     step: StepId,
-    /// All its inputs: a file, `-` for standard input, or JSON. If policy denies them, the execution ends
+    /// Complete new inputs: a file, `-` for standard input, or inline JSON. If policy denies them, the execution
+    /// ends
     #[arg(long, value_name = "FILE|JSON")]
     inputs: String,
-    /// Why, for whoever asked for it
+    /// Reason for the correction, shown to the requester
     #[arg(long, value_parser = said)]
     reason: String,
 }
@@ -48,7 +49,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         .api
         .ask(OperationName::ExecutionCorrect, &input)
         .await?;
-    // The correction is stored, so a feed that fails or is slow changes nothing.
+    // The correction is already stored, so a slow or failed feed is not an error.
     let evaluated = timeout(EVALUATION_WAIT, evaluated(&session.api, &output)).await;
     let record = evaluated.ok().and_then(Result::ok).flatten();
     let failure = record.and_then(|it| it.failure?.message);

@@ -1,4 +1,4 @@
-//! `execution explain`: what an execution waits for, and what would move it.
+//! `execution explain`: reports what an execution is waiting for and how to unblock it.
 
 use contracts::{
     ids::ExecutionId,
@@ -18,7 +18,7 @@ use crate::{
     session::{Global, Session},
 };
 
-/// The answer for programs.
+/// The JSON output.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Answer {
@@ -32,7 +32,7 @@ pub async fn run(execution_id: ExecutionId, global: &Global) -> Result<(), Failu
     let output = record(&session.api, execution_id, None).await?;
     let explanation = output.explanation.ok_or_else(|| {
         Failure::Unsuccessful(
-            "this control plane is older than the command, and does not explain: use `execution get`"
+            "this control plane is older than the CLI and does not support `execution explain`: use `execution get`"
                 .to_owned(),
         )
     })?;
@@ -49,10 +49,10 @@ pub async fn run(execution_id: ExecutionId, global: &Global) -> Result<(), Failu
     Ok(())
 }
 
-/// One sentence, what would move it, and the commands that do so.
+/// Formats one explanation, its next step, and the matching commands.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "only what a person types here has a command"
+    reason = "only operations that a user can run from here have a command"
 )]
 fn told(session: &Session, record: &ExecutionRecord, explained: &Explained) -> String {
     let (screen, execution) = (session.screen, record.execution_id);

@@ -1,4 +1,4 @@
-//! `execution list`: executions that match filters, in pages.
+//! `execution list`: lists the executions that match filters, with pagination.
 
 use contracts::{
     ids::{PrincipalId, ScheduleId, SkillKey},
@@ -17,53 +17,53 @@ use serde_json::json;
 
 use crate::{api::Api, failure::Failure, screen::Screen, session::Global};
 
-/// Executions per page if all are asked for: the server's maximum.
+/// The page size for `--all`: the server's maximum.
 const PAGE: u32 = 500;
 
 const STATUSES: &str = "use received, awaiting_draft, drafted, compiled, verified, running, \
                         blocked, paused, stopping, completed, failed, rejected or corrupt";
 
-/// Which executions. Those are meant that fit all filters, and one value of each.
+/// Execution filters. An execution must match every filter, and any one of a filter's values.
 #[derive(Debug, Default, Clone, PartialEq, clap::Args)]
 pub struct Filter {
-    /// Only those that stand so, such as `blocked`; may be repeated
+    /// Filter by status, such as `blocked`; may be repeated
     #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = status)]
     pub status: Vec<Status>,
-    /// Only those that ended with this code, such as `STEP_FAILED`; may be repeated
+    /// Filter by error code, such as `STEP_FAILED`; may be repeated
     #[arg(long, value_name = "CODE", value_delimiter = ',')]
     error: Vec<String>,
-    /// Only those with this verdict: autonomous, assist or blocked; may be repeated
+    /// Filter by verdict: autonomous, assist or blocked; may be repeated
     #[arg(long, value_name = "VERDICT", value_delimiter = ',', value_parser = verdict)]
     verdict: Vec<Verdict>,
-    /// Only those of this risk: low, medium, high or blocked; may be repeated
+    /// Filter by risk tier: low, medium, high or blocked; may be repeated
     #[arg(long, value_name = "TIER", value_delimiter = ',', value_parser = tier)]
     tier: Vec<RiskTier>,
-    /// Only those whose plan uses this skill
+    /// Filter by a skill that the plan uses
     #[arg(long, value_name = "KEY")]
     skill: Option<SkillKey>,
-    /// Only what this principal has asked for
+    /// Filter by requester
     #[arg(long, value_name = "PRINCIPAL")]
     actor: Option<PrincipalId>,
-    /// Only what came through this channel, as the intent named it
+    /// Filter by the channel specified in the intent
     #[arg(long, value_name = "CHANNEL")]
     channel: Option<String>,
-    /// Only the runs of this schedule
+    /// Filter by the schedule that submitted the execution
     #[arg(long, value_name = "SCHEDULE")]
     schedule: Option<ScheduleId>,
-    /// Only those that wait for this: draft, start, approval, resume, retry, completion, time,
-    /// hold or signal; may be repeated
+    /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold
+    /// or signal; may be repeated
     #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = waiting)]
     waiting_for: Vec<WaitingFor>,
-    /// Only those that are driven so: autonomous, assist or observe; may be repeated
+    /// Filter by mode: autonomous, assist or observe; may be repeated
     #[arg(long, value_name = "MODE", value_delimiter = ',', value_parser = mode)]
     mode: Vec<Mode>,
-    /// Only those whose text has these words in it, in any case
+    /// Filter by words in the intent's text, ignoring case
     #[arg(long, value_name = "WORDS")]
     text: Option<String>,
-    /// Only those created at or after this: an instant, or how long ago, such as 90m, 24h or 7d
+    /// Only executions created at or after this time: a timestamp, or a relative time such as 90m, 24h or 7d
     #[arg(long, value_name = "WHEN", value_parser = instant)]
     since: Option<Timestamp>,
-    /// Only those created before this: an instant, or how long ago
+    /// Only executions created before this time: a timestamp or a relative time
     #[arg(long, value_name = "WHEN", value_parser = instant)]
     until: Option<Timestamp>,
 }
@@ -72,16 +72,16 @@ pub struct Filter {
 pub struct Args {
     #[command(flatten)]
     filter: Filter,
-    /// At most so many
+    /// Maximum number of executions to list
     #[arg(long, default_value_t = 20, conflicts_with = "all")]
     limit: u32,
-    /// After leaving out so many
+    /// Number of executions to skip
     #[arg(long, conflicts_with = "all")]
     offset: Option<u32>,
-    /// All of them; with `--json`, an answer a line
+    /// List all matching executions; with `--json`, prints one page per line
     #[arg(long)]
     all: bool,
-    /// Show nothing older than this position, as an earlier answer names it
+    /// Return data at least as recent as this log position, taken from an earlier response
     #[arg(long, value_name = "POSITION")]
     at_least: Option<Positions>,
 }
@@ -102,7 +102,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
             return Ok(());
         };
         input.cursor = Some(next);
-        // No later page may be older than this one.
+        // Later pages must be at least as recent as this one.
         input.at_least = output.position;
     }
 }
@@ -122,7 +122,7 @@ impl Args {
 }
 
 impl Filter {
-    /// Asks for the first page.
+    /// Builds the request for the first page.
     pub fn input(self, limit: u32) -> ListInput {
         ListInput {
             workspace_id: None,
@@ -167,7 +167,7 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
             item.updated_at.to_string(),
             waits.join(", "),
             if in_doubt {
-                format!("may have been done; {error}")
+                format!("outcome unknown; {error}")
             } else {
                 error
             },
@@ -181,7 +181,7 @@ pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
         "MODE",
         "RISK",
         "UPDATED",
-        "WAITS FOR",
+        "WAITING FOR",
         "ERROR",
         "TEXT",
     ];
@@ -209,21 +209,21 @@ fn waiting(text: &str) -> Result<WaitingFor, String> {
     word(text, &format!("use one of {known}"))
 }
 
-/// Parses an instant, or a time before now such as `24h`.
+/// Parses a timestamp, or a relative time in the past such as `24h`.
 pub fn instant(text: &str) -> Result<Timestamp, String> {
     ago(text, System.now())
         .or_else(|| text.parse().ok())
         .ok_or_else(|| {
-            "use an instant such as 2026-01-31T09:00:00Z, or how long ago, such as 90m, 24h or 7d"
+            "use a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90m, 24h or 7d"
                 .to_owned()
         })
 }
 
-/// Parses a length of time.
+/// Parses a positive duration into milliseconds.
 pub fn milliseconds(text: &str) -> Result<u64, String> {
     let length = length(text).filter(|ms| *ms > 0);
     let length = length.and_then(|ms| u64::try_from(ms).ok());
-    length.ok_or_else(|| "use a length of time, such as 30s, 90m, 24h or 7d".to_owned())
+    length.ok_or_else(|| "use a duration such as 30s, 90m, 24h or 7d".to_owned())
 }
 
 fn ago(text: &str, now: Timestamp) -> Option<Timestamp> {

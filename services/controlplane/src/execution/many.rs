@@ -1,4 +1,4 @@
-//! `execution cancel|pause|resume|retry` for several executions: by their ids, or by filters.
+//! Bulk `execution cancel|pause|resume|retry`, by ID or by filter.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -21,31 +21,29 @@ use crate::{
     session::{Global, Session},
 };
 
-/// The number of executions that are shown before people are asked.
+/// The number of executions previewed before the confirmation prompt.
 const SHOWN: usize = 5;
 
-/// Which executions are meant, and whether to ask before.
+/// Options that select executions and control confirmation.
 #[derive(Debug, clap::Args)]
 pub struct Which {
-    /// Their ids; without any, filters say which
+    /// Execution IDs; omit them to select executions with filters
     #[arg(value_name = "EXECUTION")]
     executions: Vec<ExecutionId>,
     #[command(flatten)]
     filter: Filter,
-    /// Only count those that fit the filters, and show some of them
+    /// Count and preview the matching executions without changing them
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask before doing it to all that fit the filters; needed where nobody can be asked: with
-    /// `--json`, or without a terminal
+    /// Skip the confirmation prompt when using filters; required with `--json` or without a terminal
     #[arg(long, short)]
     yes: bool,
-    /// An idempotency key: repeated under the same key, the command does nothing twice. One is drawn where
-    /// it is left out
+    /// Idempotency key that makes it safe to repeat the command; generated if omitted
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
 }
 
-/// What is done to each.
+/// The operation applied to each execution.
 #[derive(Debug, Clone, Copy)]
 pub enum Deed {
     Cancel,
@@ -75,14 +73,14 @@ impl Deed {
 
     const fn done(self) -> &'static str {
         match self {
-            Self::Cancel => "cancelled",
+            Self::Cancel => "canceled",
             Self::Pause => "paused",
             Self::Resume => "resumed",
             Self::Retry => "retried",
         }
     }
 
-    /// The executions that it makes sense to ask for, if no status is named.
+    /// Returns the statuses that the operation applies to, used when there is no status filter.
     const fn fitting(self) -> &'static [Status] {
         match self {
             Self::Cancel => &[
@@ -103,7 +101,7 @@ impl Deed {
 }
 
 impl Which {
-    /// The execution, if one is named and nothing else is asked for.
+    /// Returns the execution if exactly one is specified, with no filters or bulk options.
     pub fn one(&self) -> Option<ExecutionId> {
         let is_plain = !self.dry_run && self.key.is_none() && self.filter == Filter::default();
         match self.executions.as_slice() {
@@ -113,7 +111,7 @@ impl Which {
     }
 }
 
-/// Numbers of executions by what became of them.
+/// The number of executions with each outcome.
 #[derive(Default)]
 struct Tally {
     done: usize,
@@ -131,13 +129,13 @@ pub async fn run(
     match (which.executions.is_empty(), has_filter) {
         (true, false) => {
             return Err(Failure::Usage(format!(
-                "say what to {}: ids of executions, or filters such as `--status` and `--since`",
+                "specify what to {}: execution IDs, or filters such as `--status` and `--since`",
                 deed.verb()
             )));
         }
         (false, true) => {
             return Err(Failure::Usage(
-                "name executions or filters, and not both".to_owned(),
+                "specify either execution IDs or filters, not both".to_owned(),
             ));
         }
         (true, true) | (false, false) => {}
@@ -179,7 +177,7 @@ pub async fn run(
         }
     } else if which.dry_run {
         return Err(Failure::Usage(
-            "`--dry-run` counts what fits filters: these are named already".to_owned(),
+            "`--dry-run` counts the executions that match filters and cannot be used with execution IDs".to_owned(),
         ));
     } else {
         for ids in which.executions.chunks(VALUES_MAX) {
@@ -189,7 +187,7 @@ pub async fn run(
     request.end(&tally)
 }
 
-/// The same request about many executions.
+/// A bulk request.
 struct Request {
     session: Session,
     deed: Deed,
@@ -198,7 +196,7 @@ struct Request {
 }
 
 impl Request {
-    /// Shows what the filters fit, and asks whether to go on.
+    /// Shows the matching executions and prompts for confirmation.
     fn confirm(&self, page: &ListOutput, yes: bool) -> Result<(), Failure> {
         let (screen, verb) = (self.session.screen, self.deed.verb());
         screen.line(&matching(screen, page));
@@ -207,7 +205,7 @@ impl Request {
         }
         if screen.is_json() || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
             return Err(Failure::Usage(format!(
-                "nobody can be asked here, so nothing was {}: to {verb} what fits, add `--yes`",
+                "cannot prompt for confirmation, so nothing was {}: pass `--yes` to {verb} the matching executions",
                 self.deed.done()
             )));
         }
@@ -272,7 +270,7 @@ impl Request {
         if unknown > 0 {
             self.advise();
             return Err(Failure::Unsuccessful(format!(
-                "of {} it is not known whether they were {}",
+                "the outcome is unknown for {}, which may or may not have been {}",
                 count(unknown as u64, "execution"),
                 self.deed.done()
             )));
@@ -290,14 +288,14 @@ impl Request {
     fn advise(&self) {
         if !self.session.screen.is_json() {
             eprintln!(
-                "with `--key {}` the same command finds out, and does nothing twice",
+                "repeat the command with `--key {}` to get the outcome without applying anything twice",
                 quoted(&self.key)
             );
         }
     }
 }
 
-/// How many fit the filters, by status, and the first of them.
+/// Formats the number of matches by status, followed by the first few matches.
 fn matching(screen: Screen, page: &ListOutput) -> String {
     let Some(first) = page.items.get(..SHOWN.min(page.items.len())) else {
         return String::new();
@@ -306,7 +304,7 @@ fn matching(screen: Screen, page: &ListOutput) -> String {
     let listed: Vec<_> = statuses
         .map(|(status, number)| format!("{number} {}", status.as_str()))
         .collect();
-    let mut text = format!("{} fit", count(page.total, "execution"));
+    let mut text = format!("{} matched", count(page.total, "execution"));
     if !listed.is_empty() {
         text = format!("{text}: {}", listed.join(", "));
     }

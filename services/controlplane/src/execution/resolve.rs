@@ -1,4 +1,4 @@
-//! `execution resolve`: what a person has found out about a step.
+//! `execution resolve`: records the actual outcome of a step, as determined by an operator.
 
 use contracts::{
     events::intake::Resolution,
@@ -13,9 +13,9 @@ use crate::{ask::input::InputText, failure::Failure, session::Global, vote::said
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Its id, as `execution list --status failed` shows it
+    /// Execution ID, as shown by `execution list --status failed`
     execution: ExecutionId,
-    /// The step
+    /// Step to resolve
     step: StepId,
     #[command(flatten)]
     what: What,
@@ -26,7 +26,7 @@ pub struct Args {
     /// Only record the outcome, and leave the failed execution stopped
     #[arg(long, conflicts_with = "retry")]
     no_resume: bool,
-    /// How you know, for the record
+    /// How you determined the outcome, for the audit trail
     #[arg(long, value_parser = said)]
     reason: String,
 }
@@ -34,14 +34,14 @@ pub struct Args {
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 struct What {
-    /// Its effect happened: continue without calling the worker again
+    /// The step took effect: continue without calling the worker again
     #[arg(long)]
     done: bool,
-    /// Its effect did not happen and the tool has stopped: run it again, unless a rollback is running or an agent
-    /// has received a definite failure
+    /// The step did not take effect and the tool has stopped: run it again, unless a rollback is running or an
+    /// agent has received a definite failure
     #[arg(long)]
     not_done: bool,
-    /// Do it again, although it may have been done
+    /// Run the step again even though it may already have taken effect
     #[arg(long)]
     retry: bool,
 }
@@ -65,7 +65,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     };
     let session = global.session("admin")?;
     let (api, screen) = (&session.api, session.screen);
-    // Names the run that was looked at, so that a late request says nothing of a later one.
+    // Pin the request to the current run, so that a delayed request cannot affect a later one.
     let execution = record(api, args.execution, None).await?.execution;
     let input = ResolveInput {
         execution_id: args.execution,
@@ -88,11 +88,12 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         match (&output.run_id, output.unresolved.as_deref()) {
             (Some(run), _) => format!("recorded  the execution continues as run {run}  {status}"),
             (None, _) if is_compensation && output.resolution != Resolution::Done => format!(
-                "recorded  `{step}` has not run again: use `execution retry --from {step}` once the execution has ended"
+                "recorded  `{step}` has not run again: use `execution retry --from {step}` once the \
+                 execution has finished"
             ),
             (None, None) if is_compensation && execution.status == Status::Failed => match left {
                 0 => "recorded  the rollback is complete".to_owned(),
-                _ => format!("recorded  unfinished compensations: {left}, which `execution explain` lists"),
+                _ => format!("recorded  unfinished compensations: {left}; run `execution explain` to list them"),
             },
             (None, None) if output.status == Status::Stopping => "recorded  the rollback continues".to_owned(),
             (None, None) if output.status != Status::Failed => format!("recorded  the execution resumes  {status}"),

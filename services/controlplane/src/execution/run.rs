@@ -1,4 +1,4 @@
-//! `execution pause|resume|retry`: commands for the last run of an execution.
+//! `execution pause|resume|retry`: commands that act on an execution's latest run.
 
 use std::{
     collections::BTreeMap,
@@ -71,12 +71,12 @@ pub async fn resume(global: &Global, execution: ExecutionId) -> Result<(), Failu
     let screen = session.screen;
     screen.answer(&output, || {
         let status = screen.state(output.status.as_str());
-        format!("goes on  run {}  {status}", output.run_id)
+        format!("resumed  run {}  {status}", output.run_id)
     });
     Ok(())
 }
 
-/// What is done again, and otherwise.
+/// The retry options that select steps to repeat and replace their inputs.
 pub struct Changes {
     pub confirm: Vec<StepId>,
     pub from: Option<StepId>,
@@ -98,7 +98,8 @@ pub async fn retry(
             let value = InputText::argument(inputs, "--inputs")?.value()?;
             let inputs: BTreeMap<StepId, _> = serde_json::from_value(value).map_err(|error| {
                 Failure::Usage(format!(
-                    "`--inputs` has an object for each step, such as `{{\"pay\": {{\"amount\": 20}}}}`: {error}"
+                    "`--inputs` must contain an object for each step, such as `{{\"pay\": {{\"amount\": \
+                     20}}}}`: {error}"
                 ))
             })?;
             Some(inputs)
@@ -114,7 +115,7 @@ pub async fn retry(
         if !may_ask(screen) {
             screen.aside().note("warning", warning);
         } else if !is_confirmed(screen, &[warning.to_owned()]) {
-            return Err(Failure::Unsuccessful("not tried again".to_owned()));
+            return Err(Failure::Unsuccessful("retry canceled".to_owned()));
         }
     }
     let is_step = |id: &StepId| failed.steps.iter().flatten().any(|it| it.id == *id);
@@ -136,7 +137,7 @@ pub async fn retry(
     };
     let asked = api.ask(OperationName::ExecutionRetry, &input).await;
     let output: RetryOutput = match asked {
-        // Steps that were done for certain are named by the refusal.
+        // Prompt only for unknown outcomes. The rejection itself lists steps that definitely completed.
         Err(refused)
             if is_in_doubt(&refused)
                 && failed.may_have_been_done.is_some()
@@ -145,9 +146,9 @@ pub async fn retry(
         {
             let doubts: Vec<_> = in_doubt(&failed).collect();
             if !is_confirmed(screen, &doubts) {
-                return Err(Failure::Unsuccessful("not tried again".to_owned()));
+                return Err(Failure::Unsuccessful("retry canceled".to_owned()));
             }
-            // Confirms the steps that were shown, and none that was added since.
+            // Confirm only the steps that were shown, not any added since.
             input.confirm = failed.may_have_been_done;
             api.ask(OperationName::ExecutionRetry, &input).await?
         }
@@ -166,7 +167,7 @@ pub async fn retry(
     };
     screen.answer(&output, || {
         let status = screen.state(output.status.as_str());
-        format!("tried again  as run {}  {status}", output.run_id)
+        format!("retried  as run {}  {status}", output.run_id)
     });
     Ok(())
 }
@@ -179,7 +180,7 @@ fn may_ask(screen: Screen) -> bool {
     !screen.is_json() && io::stdin().is_terminal() && io::stdout().is_terminal()
 }
 
-/// Shows what may have been done already, and asks whether to do it again.
+/// Prints the warnings about possible earlier effects and prompts whether to run again.
 fn is_confirmed(screen: Screen, doubts: &[String]) -> bool {
     for doubt in doubts {
         screen.line(&screen.alert(doubt));

@@ -1,4 +1,4 @@
-//! `execution signal|comment`: what an open execution is told.
+//! `execution signal|comment`: sends signals and comments to an unfinished execution.
 
 use contracts::{
     ids::{ExecutionId, SignalName},
@@ -10,20 +10,20 @@ use crate::{ask::input::InputText, failure::Failure, session::Global, vote::said
 
 #[derive(Debug, clap::Args)]
 pub struct Signal {
-    /// Its id
+    /// Execution ID
     execution: ExecutionId,
-    /// The name that a step of `core.signal` waits for
+    /// Signal name that a `core.signal` step waits for
     name: SignalName,
-    /// What is to be known about it: a file, `-` for standard input, or the JSON itself
+    /// Signal payload: a file, `-` for standard input, or inline JSON
     #[arg(long, value_name = "FILE|JSON")]
     data: Option<String>,
 }
 
 #[derive(Debug, clap::Args)]
 pub struct Comment {
-    /// Its id
+    /// Execution ID
     execution: ExecutionId,
-    /// What whoever decides on it should know
+    /// Comment for the approvers
     #[arg(value_parser = said)]
     text: String,
 }
@@ -46,7 +46,7 @@ pub async fn signal(args: Signal, global: &Global) -> Result<(), Failure> {
     let screen = session.screen;
     screen.answer(&output, || {
         let status = screen.state(output.status.as_str());
-        format!("signalled  {}  {status}", output.name)
+        format!("signaled  {}  {status}", output.name)
     });
     Ok(())
 }
@@ -62,7 +62,10 @@ pub async fn comment(args: Comment, global: &Global) -> Result<(), Failure> {
         .ask(OperationName::ExecutionComment, &input)
         .await?;
     session.screen.answer(&output, || {
-        format!("recorded  {} for all who look at it", output.execution_id)
+        format!(
+            "recorded  comment on {}, visible to everyone who can view the execution",
+            output.execution_id
+        )
     });
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! An execution as a query returns it, and as people see it.
+//! Fetches an execution and formats it as text.
 
 use contracts::{
     facts::Eligible,
@@ -18,7 +18,7 @@ use crate::{
     screen::{Screen, count, plain, pretty},
 };
 
-/// Asks for an execution, as it is at a position or later.
+/// Fetches an execution, reflecting the log up to at least `at_least`.
 pub async fn record(
     api: &Api,
     execution_id: ExecutionId,
@@ -32,12 +32,12 @@ pub async fn record(
     api.ask(OperationName::ExecutionGet, &input).await
 }
 
-/// The inputs and the output of a step.
+/// Formats the inputs and output of a step.
 pub fn values(screen: Screen, values: &StepValues) -> String {
     let mut lines = vec![screen.bold(&plain(values.step_id.as_str()))];
     for (topic, value) in [
-        ("given", &values.inputs),
-        ("gave", &values.output),
+        ("inputs", &values.inputs),
+        ("output", &values.output),
         ("native result", &values.native),
     ] {
         let shown = value.as_ref().map(|value| pretty(value, "  "));
@@ -50,7 +50,7 @@ pub fn values(screen: Screen, values: &StepValues) -> String {
     lines.join("\n")
 }
 
-/// Describes an execution in words.
+/// Formats an execution as text.
 pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
     let mut lines = Vec::new();
     let mut say = |topic: &str, text: String| {
@@ -60,22 +60,25 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
     };
     say("execution", record.execution_id.to_string());
     for doubt in in_doubt(record) {
-        say("in doubt", screen.alert(&doubt));
+        say("warning", screen.alert(&doubt));
     }
     say("status", screen.state(record.status.as_str()));
     say(
-        "asked",
+        "request",
         record.text.as_deref().map(plain).unwrap_or_default(),
     );
     if let Some(actor) = &record.actor {
         let channel = record
             .channel_key
             .as_deref()
-            .map(|key| format!(" through {}", plain(key)));
-        say("by", format!("{}{}", actor.id, channel.unwrap_or_default()));
+            .map(|key| format!(" via {}", plain(key)));
+        say(
+            "requester",
+            format!("{}{}", actor.id, channel.unwrap_or_default()),
+        );
     }
     if let Some(Occurrence { id, at, .. }) = &record.schedule {
-        say("schedule", format!("{id}, for {at}"));
+        say("schedule", format!("{id}, due at {at}"));
     }
     say("created", record.created_at.to_string());
     say("updated", record.updated_at.to_string());
@@ -134,7 +137,7 @@ pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
             lines.push(String::new());
             lines.push(format!(
                 "{} {}",
-                screen.waiting(&format!("`{step}` waits for a vote:")),
+                screen.waiting(&format!("`{step}` is waiting for approval:")),
                 plain(&approval.reason)
             ));
             lines.push(terms(approval));
@@ -167,7 +170,7 @@ fn steps_table(screen: Screen, steps: &[StepSummary]) -> String {
     screen.table(&headings, &rows)
 }
 
-/// Warnings about steps that may have been done already. They must be shown before anything else.
+/// Returns warnings about steps with an unknown outcome. They must be shown before anything else.
 pub fn in_doubt(record: &ExecutionRecord) -> impl Iterator<Item = String> {
     let steps = record.steps.iter().flatten();
     steps.filter_map(|step| {
@@ -180,15 +183,14 @@ pub fn in_doubt(record: &ExecutionRecord) -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns whether a step is part of the story. What undoes another step is so only once its turn has
-/// come.
+/// Returns whether a step is displayed. A compensation step is hidden until the rollback reaches it.
 fn is_told(step: &StepSummary) -> bool {
     let is_left_out = step.status == StepStatus::Skipped && step.skipped_because.is_none();
     let is_idle = is_left_out || step.status == StepStatus::Pending;
     step.undoes.is_none() || !is_idle
 }
 
-/// Says what is undone if the run fails, and what is not.
+/// Describes which steps are compensated if the run fails, and which are not.
 fn undoing(record: &ExecutionRecord) -> Vec<String> {
     let steps = record.steps.iter().flatten();
     let steps = steps.filter(|step| step.status == StepStatus::Pending);
@@ -196,17 +198,19 @@ fn undoing(record: &ExecutionRecord) -> Vec<String> {
         .filter_map(|step| {
             let did = format!("{}/{}", step.uses.key, step.action);
             let undone = step.undoes.as_ref()?;
-            Some(format!("`{undone}` is undone by {did} if the run fails"))
+            Some(format!(
+                "`{undone}` is compensated by {did} if the run fails"
+            ))
         })
         .collect();
     if let Some(ids) = record.not_undone.as_ref().filter(|_| !lines.is_empty()) {
         let ids: Vec<String> = ids.iter().map(|id| format!("`{id}`")).collect();
-        lines.push(format!("nothing undoes {}", ids.join(", ")));
+        lines.push(format!("no compensation for {}", ids.join(", ")));
     }
     lines
 }
 
-/// Says why a step was skipped, or which condition it has.
+/// Describes why a step was skipped, or else its condition.
 fn condition(step: &StepSummary) -> Option<String> {
     let id = &step.id;
     if !is_told(step) {
@@ -219,14 +223,14 @@ fn condition(step: &StepSummary) -> Option<String> {
     Some(format!("`{id}` has the condition {}", plain(when)))
 }
 
-/// Describes a step that waits for a worker, and goes on as soon as there is one.
+/// Describes a step that is waiting for a worker and will run as soon as one connects.
 fn awaited_worker(step: &StepSummary) -> Option<String> {
     let next = step.next_attempt_at?;
     let is_awaited = step.error_code.as_deref() == Some("NO_WORKER");
     is_awaited.then(|| {
         let why = step.error_message.as_deref().map(plain).unwrap_or_default();
         format!(
-            "`{}` waits for a worker: {why}; it is looked for again at {next}",
+            "`{}` is waiting for a worker: {why}; next attempt at {next}",
             step.id
         )
     })
@@ -241,44 +245,44 @@ fn deviating(step: &StepSummary) -> Option<String> {
     ))
 }
 
-/// Who gave a step other inputs.
+/// Describes who corrected a step's inputs.
 fn corrected(step: &StepSummary) -> Option<String> {
     let said = step.corrected.as_ref()?;
     let (by, at, reason) = (&said.by, said.at, plain(&said.reason));
     Some(format!(
-        "{by} gave `{}` other inputs at {at}: {reason}",
+        "{by} corrected the inputs of `{}` at {at}: {reason}",
         step.id
     ))
 }
 
-/// The effects of the step's earlier runs.
+/// Describes the effects of the step's earlier runs.
 fn repeated(step: &StepSummary) -> impl Iterator<Item = String> {
     let effects = step.earlier_effects.iter().flatten();
     effects.map(|effect| format!("`{}`, in an earlier run: {}", step.id, effect.headline()))
 }
 
-/// What a person said of a step.
+/// Describes how an operator resolved a step.
 fn resolved(step: &StepSummary) -> Option<String> {
     let said = step.resolved.as_ref()?;
     let what = said.resolution.told();
     let (by, at, reason) = (&said.by, said.at, plain(&said.reason));
     Some(format!(
-        "{by} said at {at} that `{}` {what}: {reason}",
+        "{by} reported at {at} that `{}` {what}: {reason}",
         step.id
     ))
 }
 
-/// The steps that wait for votes.
+/// Returns the steps that are pending approval.
 pub fn open_approvals(steps: &[StepSummary]) -> impl Iterator<Item = (&StepId, &OpenApproval)> {
     steps
         .iter()
         .filter_map(|step| Some((&step.id, step.approval.as_ref()?)))
 }
 
-/// The terms of a vote: who may vote, how many votes it takes, and until when.
+/// Formats the terms of an approval: eligible approvers, quorum and expiry.
 pub fn terms(approval: &OpenApproval) -> String {
     let name = |eligible: &Eligible| match eligible {
-        Eligible::Grant(grant) => format!("whoever holds `{grant}`"),
+        Eligible::Grant(grant) => format!("anyone with `{grant}`"),
         Eligible::Principal(id) => id.to_string(),
     };
     let deputies = approval.deputies.iter().flatten();
@@ -286,7 +290,7 @@ pub fn terms(approval: &OpenApproval) -> String {
         deputies.map(|it| format!("{} (from {} until {})", name(&it.who), it.from, it.until));
     let eligible: Vec<_> = approval.eligible.iter().map(name).chain(deputies).collect();
     format!(
-        "  {} of {} so far; may vote: {}, but not who asked; until {}",
+        "  {} of {} so far; approvers: {}, excluding the requester; expires at {}",
         approval.votes.len(),
         count(approval.quorum.into(), "vote"),
         eligible.join(", "),
