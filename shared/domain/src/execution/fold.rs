@@ -1,8 +1,8 @@
-//! The fold: applies one event to one state. Only this module and the modules below define which
-//! events are legal in which state.
+//! The fold: applies one event to one state. Only this module and its submodules define which events are legal in
+//! which state.
 //!
-//! * `legal`: the places where an event is legal
-//! * [`planning`]: drafts, plans, and verdicts on them
+//! * `legal`: shared legality checks
+//! * [`planning`]: drafts, plans and plan verdicts
 //! * [`steps`]: the steps of a run, and votes on them
 //! * [`interventions`]: resolutions, corrections and retries
 
@@ -37,7 +37,7 @@ mod steps;
 
 use legal::{Fold, misplaced, running};
 
-/// The number of comments that the state keeps.
+/// Maximum number of comments kept in the state.
 const COMMENTS_MAX: usize = 50;
 
 impl Execution {
@@ -46,7 +46,7 @@ impl Execution {
         events.into_iter().fold(Self::NeverReceived, Self::evolve)
     }
 
-    /// Applies the next event. An illegal event gives `Corrupt`, so this never fails.
+    /// Applies the next event. Never fails: an illegal event results in `Corrupt`.
     #[must_use]
     pub fn evolve(self, recorded: &Recorded) -> Self {
         match self {
@@ -59,15 +59,15 @@ impl Execution {
 
 fn first(recorded: &Recorded) -> Execution {
     let Event::IntentReceived(intent) = &recorded.event else {
-        return corrupt(recorded, "an execution begins with `intent.received`");
+        return corrupt(recorded, "an execution must start with `intent.received`");
     };
     if recorded.version() != 1 {
-        return corrupt(recorded, "an execution begins at version 1");
+        return corrupt(recorded, "an execution must start at version 1");
     }
     if recorded.subject.aggregate.execution_id() != Some(intent.execution_id) {
         return corrupt(
             recorded,
-            "the payload is of another execution than the subject",
+            "the payload and the subject refer to different executions",
         );
     }
     Execution::Known(Box::new(Known {
@@ -94,7 +94,7 @@ fn first(recorded: &Recorded) -> Execution {
 fn next(mut known: Box<Known>, recorded: &Recorded) -> Execution {
     let expected = known.head.version + 1;
     if recorded.version() != expected {
-        return corrupt(recorded, format!("version {expected} is next"));
+        return corrupt(recorded, format!("expected version {expected}"));
     }
     match apply(&mut known, recorded) {
         Ok(()) => {
@@ -117,9 +117,12 @@ fn corrupt(recorded: &Recorded, reason: impl Into<String>) -> Execution {
 
 fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
     if known.is_ended() && !follows_the_end(recorded.event.name()) {
-        return Err("nothing but a retry and what was done follows the end".to_owned());
+        return Err(
+            "only retries and outcome reports are allowed after the execution has finished"
+                .to_owned(),
+        );
     }
-    // A resolution alone does not change a collected result. Anything else that follows does.
+    // A resolution alone does not invalidate a collected result, but any other later event does.
     let keeps_result = matches!(
         recorded.event.name(),
         EventName::CallerReported | EventName::StepResolved
@@ -128,7 +131,7 @@ fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
         known.caller = Caller::Waiting;
     }
     match &recorded.event {
-        Event::IntentReceived(_) => Err("the intent was received before".to_owned()),
+        Event::IntentReceived(_) => Err("the intent was already received".to_owned()),
         Event::DraftRequested(event) => planning::draft_requested(known, event),
         Event::PlanDrafted(event) => planning::drafted(known, event),
         Event::PlanCompiled(event) => planning::compiled(known, event),
@@ -186,12 +189,14 @@ fn apply(known: &mut Known, recorded: &Recorded) -> Fold {
         | Event::NoticesReported(_)
         | Event::BudgetUpdated(_)
         | Event::IncidentRaised(_)
-        | Event::IncidentResolved(_) => Err("it belongs to another kind of aggregate".to_owned()),
+        | Event::IncidentResolved(_) => {
+            Err("the event belongs to a different kind of aggregate".to_owned())
+        }
     }
 }
 
-/// Returns whether an event may follow the end of an execution. What is reported or said about a step
-/// is recorded even then, but changes only what is known of that step.
+/// Returns whether an event is legal after an execution has finished. Reports and resolutions are still recorded
+/// then, but they only update what is known about their step.
 const fn follows_the_end(name: EventName) -> bool {
     matches!(
         name,
@@ -207,19 +212,19 @@ const fn follows_the_end(name: EventName) -> bool {
 
 fn started(known: &mut Known, event: &ExecutionStarted) -> Fold {
     if known.stop.is_some() {
-        return Err("nothing new starts while it stops".to_owned());
+        return Err("a run cannot start while the execution is stopping".to_owned());
     }
     let Stage::Verified(verified) = &known.stage else {
         return misplaced(known);
     };
     if verified.judged.verdict.verdict == Verdict::Blocked {
-        return Err("a blocked plan does not start".to_owned());
+        return Err("a blocked plan cannot start".to_owned());
     }
     if event.mode == Mode::Observe || verified.mode(&known.intent) != Some(event.mode) {
-        return Err("it is not started in this mode".to_owned());
+        return Err("the execution cannot start in this mode".to_owned());
     }
     if event.run_id != verified.run_id(known.id) {
-        return Err(format!("run `{}` is next", verified.run_id(known.id)));
+        return Err(format!("expected run `{}`", verified.run_id(known.id)));
     }
     known.stage = Stage::Running(verified.run(event.mode));
     Ok(())
@@ -227,7 +232,7 @@ fn started(known: &mut Known, event: &ExecutionStarted) -> Fold {
 
 fn cancel_requested(known: &mut Known, event: &CancelRequested) -> Fold {
     if known.stop.is_some() && !known.may_cancel_stopping(Rules::recorded(event.rules)) {
-        return Err("it is stopping already".to_owned());
+        return Err("the execution is already stopping".to_owned());
     }
     let reason = event.reason.as_deref().unwrap_or("no reason given");
     let earlier = known.stop.as_ref();
@@ -235,14 +240,14 @@ fn cancel_requested(known: &mut Known, event: &CancelRequested) -> Fold {
     known.stop = Some(Stop {
         code: FailureCode::Cancelled,
         step: None,
-        message: format!("cancelled by `{}`: {reason}{earlier}", event.by.id),
+        message: format!("canceled by `{}`: {reason}{earlier}", event.by.id),
     });
     Ok(())
 }
 
 fn signalled(known: &mut Known, event: &Arc<ExecutionSignalled>) -> Fold {
     if known.signals.contains_key(&event.name) {
-        return Err(format!("`{}` was signalled before", event.name));
+        return Err(format!("signal `{}` was already received", event.name));
     }
     known.signals.insert(event.name.clone(), Arc::clone(event));
     Ok(())
@@ -265,14 +270,14 @@ fn caller_reported(known: &mut Known, event: &CallerReported) -> Fold {
 
 fn stopping(known: &mut Known, event: &ExecutionStopping) -> Fold {
     if known.stop.is_some() {
-        return Err("it is stopping already".to_owned());
+        return Err("the execution is already stopping".to_owned());
     }
     let Some(run) = event.run_id else {
-        return Err("it is of no run".to_owned());
+        return Err("the event has no run ID".to_owned());
     };
     let run = running(known, run)?;
     if !run.in_flight() && run.to_undo().is_none() {
-        return Err("nothing is under way, and nothing is to be undone".to_owned());
+        return Err("no step is running or needs compensation".to_owned());
     }
     decided_by_executor(event.code)?;
     known.stop = Some(Stop {
@@ -283,12 +288,12 @@ fn stopping(known: &mut Known, event: &ExecutionStopping) -> Fold {
     Ok(())
 }
 
-/// Checks that the executor may end an execution for this reason. Cancels and rejections are
-/// decisions of people, which are in the history before the executor acts on them.
+/// Checks that the executor may stop an execution for this reason. Cancellations and rejections are user decisions,
+/// which must be in the history before the executor acts on them.
 fn decided_by_executor(code: FailureCode) -> Fold {
     match code {
         FailureCode::Cancelled | FailureCode::ApprovalRejected => {
-            Err("nobody asked for it".to_owned())
+            Err("no cancellation or rejection was recorded".to_owned())
         }
         FailureCode::ApprovalExpired
         | FailureCode::PolicyBlocked
@@ -301,11 +306,11 @@ fn decided_by_executor(code: FailureCode) -> Fold {
 
 fn paused(known: &mut Known, id: RunId, pause: bool) -> Fold {
     if known.stop.is_some() {
-        return Err("it is stopping already".to_owned());
+        return Err("the execution is already stopping".to_owned());
     }
     let run = running(known, id)?;
     if run.paused == pause {
-        return Err("it is so already".to_owned());
+        return Err("the run is already in the requested state".to_owned());
     }
     run.paused = pause;
     run.was_paused = true;
@@ -329,10 +334,10 @@ fn completed(known: &mut Known, event: &ExecutionCompleted) -> Fold {
         }
         (Stage::Running(run), CompletionOutcome::Succeeded) => {
             if event.run_id != run.id(known.id) {
-                return Err(format!("run {} is under way", run.number));
+                return Err(format!("expected the active run {}", run.number));
             }
             if !run.is_done() {
-                return Err("some steps are not completed".to_owned());
+                return Err("some steps have not completed".to_owned());
             }
             (run.mode, run.judged.clone(), run.steps.clone())
         }
@@ -351,13 +356,13 @@ fn completed(known: &mut Known, event: &ExecutionCompleted) -> Fold {
 fn failed(known: &mut Known, event: &ExecutionFailed) -> Fold {
     let (mut run, run_id, never_begun) = match &known.stage {
         Stage::Running(run) if run.in_flight() => {
-            return Err("a step is still under way".to_owned());
+            return Err("a step is still running".to_owned());
         }
         Stage::Running(run) if run.to_undo().is_some() => {
-            return Err("a step is still to be undone".to_owned());
+            return Err("a step still needs compensation".to_owned());
         }
         Stage::Running(run) => (Some(run.clone()), Some(run.id(known.id)), None),
-        // A failed run whose retry never began stays the last run, and may be retried again.
+        // If a retry never started, the failed run remains the last run and can be retried again.
         Stage::Verified(verified) => {
             let to_come = verified.retried.as_ref().map(|retried| retried.number);
             (verified.last_run(), None, to_come)
@@ -372,11 +377,16 @@ fn failed(known: &mut Known, event: &ExecutionFailed) -> Fold {
         }
     };
     if event.run_id != run_id {
-        return Err("it is of another run".to_owned());
+        return Err("the event refers to a different run".to_owned());
     }
     let stop = match known.stop.take() {
         Some(stop) if stop.code == event.error_code => stop,
-        Some(stop) => return Err(format!("it stops for `{}`", stop.code.as_str())),
+        Some(stop) => {
+            return Err(format!(
+                "the execution is stopping with code `{}`",
+                stop.code.as_str()
+            ));
+        }
         None => {
             decided_by_executor(event.error_code)?;
             Stop {

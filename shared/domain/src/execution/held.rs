@@ -1,4 +1,4 @@
-//! The steps of a run that could go on, and wait for holds to be lifted.
+//! Steps that are ready to run but are blocked by a hold.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -15,7 +15,7 @@ use super::{
     state::{Known, Run},
 };
 
-/// The steps that wait, by the hold that covers them.
+/// The held steps, grouped by the hold that covers them.
 #[derive(Default)]
 pub(super) struct Waiting(BTreeMap<Arc<Hold>, Vec<StepId>>);
 
@@ -24,7 +24,7 @@ impl Waiting {
         self.0.entry(hold).or_default().push(step.clone());
     }
 
-    /// Returns the event that says which steps wait, unless the history says so already.
+    /// Returns the event that lists the held steps, unless the history already reflects them.
     pub fn news(self, known: &Known, run: &Run, context: &Context<'_>) -> Option<Event> {
         let is_known = |step: &StepId, hold: &Arc<Hold>| {
             let step = run.steps.get(step);

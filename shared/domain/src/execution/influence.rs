@@ -1,4 +1,4 @@
-//! What somebody other than the requester and the workers contributed to a step.
+//! Contributions to a step from anyone other than the requester and the workers.
 
 use contracts::{
     events::intake::StepCorrected,
@@ -11,21 +11,21 @@ use serde_json::Value;
 
 use crate::diff;
 
-/// The most changed values that are kept of a correction, and the length of each as JSON. The state of an
-/// execution contains all its corrections.
+/// Maximum number of changed values kept per correction, and maximum JSON length of each. The limits are needed
+/// because an execution's state contains all of its corrections.
 const FIELDS_MAX: usize = 20;
 const VALUE_CHARS_MAX: usize = 500;
 
-/// A correction, or an output that was supplied from outside.
+/// A correction, or an externally supplied output.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Influence {
     pub by: Actor,
-    /// What approvers are shown.
+    /// The change as shown to approvers.
     pub change: InputChange,
 }
 
 impl Influence {
-    /// `before` is `None` if the earlier inputs could not be resolved.
+    /// Creates the influence for a correction. `before` is `None` if the previous inputs could not be resolved.
     pub(super) fn correction(event: &StepCorrected, before: Option<&Value>) -> Self {
         let empty = Value::Object(serde_json::Map::new());
         let differences = diff::between(before.unwrap_or(&empty), &event.inputs, FIELDS_MAX + 1);

@@ -1,16 +1,16 @@
-//! The requests of callers about an execution. Each one is carried out, answered as before if it is
-//! a repetition, or refused with a code.
+//! Caller requests on an execution. Each request is applied, answered idempotently if it is a duplicate, or
+//! rejected with a code.
 //!
 //! * `submission`: submitting an intent
-//! * `caller`: repeated requests, and whether the requester still waits
-//! * `control`: cancelling an execution, pausing, resuming and retrying a run
-//! * `correcting`: giving steps other inputs, and doing them again
-//! * `drafts`: offering a draft, and asking for the plan
-//! * `messages`: signals from outside, and comments
-//! * `reports`: reporting the end of a step that is completed later
-//! * `resolving`: saying what became of a step whose run has failed
+//! * `caller`: duplicate requests, and whether the requester is still waiting
+//! * `control`: canceling an execution, and pausing, resuming and retrying a run
+//! * `correcting`: changing the inputs of steps, and rerunning them
+//! * `drafts`: submitting a draft, and requesting the plan
+//! * `messages`: external signals and comments
+//! * `reports`: reporting the result of an asynchronous step
+//! * `resolving`: recording the outcome of a step whose run has failed
 //! * `votes`: approving and rejecting a blocked step
-//! * `rejection`: why a request is refused
+//! * `rejection`: the reasons for rejecting a request
 
 use contracts::{
     events::{
@@ -54,7 +54,7 @@ pub use votes::{Ballot, approve, reject};
 
 pub(crate) use submission::named;
 
-/// The state of an execution that exists.
+/// Returns the state of an execution, or a rejection if it does not exist or is corrupt.
 pub fn existing(state: &Execution, id: ExecutionId) -> Result<&Known, Rejection> {
     match state {
         Execution::NeverReceived => Err(Rejection::ExecutionNotFound(id)),
@@ -63,7 +63,7 @@ pub fn existing(state: &Execution, id: ExecutionId) -> Result<&Known, Rejection>
     }
 }
 
-/// The state of the execution that began with this intent.
+/// Returns the state of the execution that this intent started.
 pub fn of_intent(
     state: &Execution,
     id: ExecutionId,
@@ -76,8 +76,7 @@ pub fn of_intent(
     }
 }
 
-/// The state of the execution that a run belongs to. A run of an unknown execution is reported as
-/// an unknown run.
+/// Returns the state of the execution that a run belongs to. An unknown execution is reported as an unknown run.
 pub fn of_run(state: &Execution, run: RunId) -> Result<&Known, Rejection> {
     match existing(state, run.execution) {
         Err(Rejection::ExecutionNotFound(_)) => Err(Rejection::RunNotFound(run)),
@@ -85,7 +84,7 @@ pub fn of_run(state: &Execution, run: RunId) -> Result<&Known, Rejection> {
     }
 }
 
-/// Asks for a new verdict on the plan. Appends nothing while a verdict is awaited anyway.
+/// Requests a new verdict on the plan. Appends nothing if a verdict is already pending.
 pub fn verify(known: &Known, plan: PlanId, by: &Actor, now: Timestamp) -> Decision {
     open(known)?;
     let compiled = known.compiled().ok_or(Rejection::PlanNotFound(plan))?;
@@ -118,8 +117,8 @@ pub fn verify(known: &Known, plan: PlanId, by: &Actor, now: Timestamp) -> Decisi
     }
 }
 
-/// Starts a plan by hand. The mode may be stricter than the intent asked for, never looser.
-/// Starting twice gives the same run.
+/// Starts a plan manually. The mode may be stricter than the intent's mode, but never looser. Starting twice
+/// returns the same run.
 pub fn start(
     known: &Known,
     plan: PlanId,
@@ -146,7 +145,7 @@ pub fn start(
         }
     };
     match &known.stage {
-        // A repeated request gets the same run, even after the run has ended.
+        // A duplicate request returns the same run, even after the run has finished.
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => same_run(run.mode),
         Stage::Completed { mode, .. } => same_run(*mode),
         Stage::Verified(_) if known.stop.is_some() => Err(Rejection::Ended(known.status())),

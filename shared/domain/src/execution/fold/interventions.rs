@@ -1,4 +1,4 @@
-//! The events with which people change a run: resolutions, corrections and retries.
+//! Events for manual interventions in a run: resolutions, corrections and retries.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -30,7 +30,8 @@ use crate::{
     },
 };
 
-/// Records the outcome of a step. The rollback, or the next run, continues with the step as it is left here.
+/// Records an operator's resolution of a step. The rollback or the next run continues from the resulting step
+/// state.
 pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
     let (version, id) = (known.head.version + 1, &event.step_id);
     let rules = Rules::recorded(event.rules);
@@ -76,7 +77,7 @@ pub(super) fn resolved(known: &mut Known, event: &Arc<StepResolved>) -> Fold {
     Ok(())
 }
 
-/// Abandons a rollback that has reversed nothing yet, if no step has failed after all.
+/// Abandons a rollback that has not compensated anything yet, if no failed step remains.
 fn resume_unless_compensated(known: &mut Known) {
     let (Stage::Running(run), Some(stop)) = (&mut known.stage, &known.stop) else {
         return;
@@ -94,7 +95,7 @@ fn resume_unless_compensated(known: &mut Known) {
             keep_denied_approval(step);
             *step = restarted(step, true, true);
         } else if matches!(step.state, StepState::Proposed { .. }) {
-            // The verifier ignored the proposal while the run was stopping, and only a new one wakes it.
+            // The verifier ignored the proposal while the run was stopping, and only a new proposal triggers it.
             step.state = StepState::Pending;
         }
     }
@@ -116,7 +117,7 @@ pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
     };
     let is_to_come = (is_compensation || step.given().is_none()) && step.doubts.is_empty();
     if !is_to_come || (!has_failed && step.open_block().is_none()) {
-        return Err("nobody can correct the step now".to_owned());
+        return Err("the step cannot be corrected in its current state".to_owned());
     }
     if let Some(block) = step
         .block
@@ -133,7 +134,7 @@ pub(super) fn corrected(known: &mut Known, event: &Arc<StepCorrected>) -> Fold {
     Ok(())
 }
 
-/// Prepares a step that has ended to run again, as a new effect with its own key and reservation.
+/// Resets a finished step so that it runs again as a new effect, with its own key and reservation.
 pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
     let effect = known.effective(&event.step_id).and_then(|step| {
         let is_write = step
@@ -145,7 +146,7 @@ pub(super) fn reopened(known: &mut Known, event: &StepReopened) -> Fold {
     let outputs = last_outputs(known);
     let step = step_to_change(known, event.run_id, &event.step_id)?;
     if step.given().is_none() || step.undoes.is_some() {
-        return Err("the step was not over".to_owned());
+        return Err("the step had not finished".to_owned());
     }
     // The block is dropped, but a later correction must still find the approval that the step required.
     let rules = Rules::recorded(event.rules);
@@ -201,7 +202,8 @@ fn outdate_corrections(run: &mut Run, reopened: &StepId) {
     }
 }
 
-/// The output of each step. One that the same retry has already reopened contributes the output that it had.
+/// Returns the output of each step. A step that the same retry has already reopened contributes its previous
+/// output.
 fn last_outputs(known: &Known) -> BTreeMap<StepId, Arc<serde_json::Value>> {
     let steps = known.steps().into_iter().flatten();
     let outputs = steps.filter_map(|(id, step)| {
@@ -215,7 +217,7 @@ fn last_outputs(known: &Known) -> BTreeMap<StepId, Arc<serde_json::Value>> {
     outputs.collect()
 }
 
-/// Requires new verdicts, because those so far were given on another total of the plan.
+/// Requires new verdicts, because the existing ones were based on a different plan total.
 fn amounts_changed(run: &mut Run, rules: Rules) {
     if run.judged.verdict.facts.flow.moves_money && rules.sum_current_amounts() {
         for step in run.steps.values_mut().filter(|it| it.undoes.is_none()) {
@@ -232,7 +234,7 @@ fn step_to_change<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a
         ..
     } = &known.stage
     else {
-        return Err("only after a run that failed is a step changed".to_owned());
+        return Err("a step can only be changed after its run has failed".to_owned());
     };
     if !stop.code.may_retry() || last.has_undone() {
         return Err("the run cannot resume".to_owned());
@@ -251,7 +253,7 @@ pub(super) fn retry_requested(
         ..
     } = &known.stage
     else {
-        return Err("only a run that failed is tried again".to_owned());
+        return Err("only a failed run can be retried".to_owned());
     };
     if !event.compensations.is_empty() {
         let (stop, run) = (stop.clone(), resumed_rollback(run, event)?);
@@ -262,7 +264,7 @@ pub(super) fn retry_requested(
         return Err("a retry would bypass a decision".to_owned());
     }
     if run.has_undone() {
-        return Err("the steps that it would resume from were compensated".to_owned());
+        return Err("the run cannot resume because earlier steps were compensated".to_owned());
     }
     let keeps_reports = Rules::recorded(event.rules).keep_reports();
     let steps = run.steps.iter().map(|(id, step)| {
@@ -299,14 +301,15 @@ pub(super) fn retry_requested(
             steps: steps.collect(),
         }),
     });
-    // A retry that is requested after the deadline removes it. Otherwise the next run could only
-    // fail for the same reason.
+    // A retry requested after the deadline clears the deadline. Otherwise the next run would fail for the same
+    // reason.
     known.deadline_at = known.deadline_at.filter(|at| recorded.time() < *at);
     known.stop = None;
     Ok(())
 }
 
-/// The next run, which only repeats compensations. One that was never approved still requires approval.
+/// Returns the next run, which only retries compensation steps. A step that was never approved still requires
+/// approval.
 fn resumed_rollback(last: &Run, event: &RetryRequested) -> Fold<Run> {
     let mut run = Run {
         number: last.number + 1,
@@ -329,7 +332,8 @@ fn resumed_rollback(last: &Run, event: &RetryRequested) -> Fold<Run> {
     Ok(run)
 }
 
-/// A compensation that was rejected, or whose approval expired, requires approval whenever it is due again.
+/// Ensures that a compensation step that was rejected, or whose approval expired, requires approval whenever it is
+/// retried.
 fn keep_denied_approval(step: &mut Step) {
     let denied = step.block.as_ref().filter(|it| !it.is_passed());
     if let Some(block) = denied.filter(|_| step.undoes.is_some() && step.is_given_up()) {
@@ -337,7 +341,7 @@ fn keep_denied_approval(step: &mut Step) {
     }
 }
 
-/// Returns whether another call with the same key may have a second effect.
+/// Returns whether another call with the same key may cause a duplicate effect.
 fn is_repeated_by_worker(run: &Run, id: &StepId, event: &RetryRequested) -> bool {
     let (rules, planned) = (
         Rules::recorded(event.rules),
@@ -346,7 +350,7 @@ fn is_repeated_by_worker(run: &Run, id: &StepId, event: &RetryRequested) -> bool
     rules.sum_current_amounts() && planned.is_some_and(|it| run.asks_before_repeat(it, rules))
 }
 
-/// The earlier call may have taken effect, so the next one counts in addition to it.
+/// Counts the next call as an additional effect, because the earlier call may have taken effect.
 fn counted_again(mut step: Step) -> Step {
     step.reservations.consume();
     step.unknown_effects += 1;
@@ -355,14 +359,14 @@ fn counted_again(mut step: Step) -> Step {
     step
 }
 
-/// Returns a step as it starts again. Its attempts keep counting. An approval does not cover a second effect, so
-/// it is dropped if the step `is_repeated` after an unknown outcome.
+/// Resets a step for a retry. Attempt numbers keep increasing. An approval does not cover a second effect, so it is
+/// dropped if the step `is_repeated` after an unknown outcome.
 fn restarted(step: &Step, is_repeated: bool, keeps_reports: bool) -> Step {
     let (report, block) = (step.report.clone(), step.block.clone());
     Step {
         state: StepState::Pending,
         tries: 0,
-        // The effect has happened, though its end is not stored yet.
+        // Keep a success report: the effect has happened, although the completion is not stored yet.
         report: report.filter(|it| keeps_reports && it.outcome == ReportedOutcome::Completed),
         block: block.filter(|it| it.is_passed() && !is_repeated),
         awaits_worker_since: None,

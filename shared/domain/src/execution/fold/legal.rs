@@ -1,4 +1,4 @@
-//! The places where an event is legal.
+//! Shared checks for whether an event is legal in a state.
 
 use contracts::ids::RunId;
 
@@ -9,30 +9,33 @@ pub(super) type Illegal = String;
 pub(super) type Fold<T = ()> = Result<T, Illegal>;
 
 pub(super) fn misplaced<T>(known: &Known) -> Fold<T> {
-    Err(format!("it does not follow `{}`", known.status()))
+    Err(format!(
+        "the event is not allowed in status `{}`",
+        known.status()
+    ))
 }
 
 pub(super) fn running(known: &mut Known, id: RunId) -> Fold<&mut Run> {
     let execution = known.id;
     let Stage::Running(run) = &mut known.stage else {
-        return Err("no run is under way".to_owned());
+        return Err("there is no active run".to_owned());
     };
     if run.id(execution) == id {
         Ok(run)
     } else {
-        Err(format!("run {} is under way", run.number))
+        Err(format!("expected the active run {}", run.number))
     }
 }
 
-/// Returns the run, even after its end.
+/// Returns the last run, whether it is active or has failed.
 pub(super) fn last_run(known: &mut Known, id: RunId) -> Fold<&mut Run> {
     let execution = known.id;
     let (Stage::Running(run) | Stage::Failed { run: Some(run), .. }) = &mut known.stage else {
-        return Err("no run is under way, and none has failed".to_owned());
+        return Err("there is no active or failed run".to_owned());
     };
     if run.id(execution) == id {
         Ok(run)
     } else {
-        Err(format!("run {} is the last", run.number))
+        Err(format!("expected the last run {}", run.number))
     }
 }

@@ -1,8 +1,8 @@
-//! The events before a run: drafts, plans, and verdicts on them.
+//! The events that precede a run: drafts, plans and plan verdicts.
 
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a stage that an event does not name is one it may not follow"
+    reason = "an event is illegal in every stage that is not listed"
 )]
 
 use std::sync::Arc;
@@ -22,10 +22,10 @@ use crate::execution::{
     state::{Judged, Known, Stage, Verified},
 };
 
-/// Refuses to plan or judge while the execution stops.
+/// Rejects planning and verification events while the execution is stopping.
 fn going_on(known: &Known) -> Fold {
     if known.stop.is_some() {
-        return Err("nothing new begins while it stops".to_owned());
+        return Err("planning cannot continue while the execution is stopping".to_owned());
     }
     Ok(())
 }
@@ -38,7 +38,7 @@ pub(super) fn draft_requested(known: &mut Known, event: &DraftRequested) -> Fold
         _ => return misplaced(known),
     };
     if event.attempt != attempt {
-        return Err(format!("draft attempt {attempt} is next"));
+        return Err(format!("expected draft attempt {attempt}"));
     }
     known.stage = Stage::AwaitingDraft {
         attempt,
@@ -109,7 +109,7 @@ pub(super) fn verified(known: &mut Known, event: &Arc<PlanVerified>) -> Fold {
         return misplaced(known);
     };
     if event.plan_id != compiled.plan_id {
-        return Err("the verdict is on another plan".to_owned());
+        return Err("the verdict refers to a different plan".to_owned());
     }
     known.stage = Stage::Verified(Verified {
         judged: Judged {
@@ -137,7 +137,7 @@ pub(super) fn verification_requested(known: &mut Known, event: &PlanVerification
     }
 }
 
-/// Accepts a manual start. Its mode is never looser than the mode of the intent.
+/// Accepts a manual start. Its mode must be at least as strict as the intent's mode.
 pub(super) fn start_requested(known: &mut Known, event: &ExecutionStartRequested) -> Fold {
     going_on(known)?;
     let intent = &known.intent;

@@ -1,8 +1,8 @@
-//! The events of a step: the states in which each is legal, and the votes that count.
+//! Step events: the states in which each is legal, and which votes count.
 
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a state that an event does not name is one it may not follow"
+    reason = "an event is illegal in every state that is not listed"
 )]
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -45,7 +45,7 @@ fn step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step>
         .ok_or_else(|| format!("the plan has no step `{id}`"))
 }
 
-/// Returns the step, even after the end of its run.
+/// Returns a step of the last run, whether that run is active or has failed.
 pub(super) fn step_of_last_run<'a>(
     known: &'a mut Known,
     run: RunId,
@@ -57,26 +57,28 @@ pub(super) fn step_of_last_run<'a>(
         .ok_or_else(|| format!("the plan has no step `{id}`"))
 }
 
-/// Returns a step that may move on. While the execution stops, this is the step that undoes another one
-/// and is next.
+/// Returns a step that is allowed to make progress. While the execution is stopping, only the next compensation
+/// step is.
 pub(super) fn moving_step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {
     let stops = known.stop.is_some();
     let of_run = running(known, run)?;
     let is_undoing = of_run.steps.get(id).is_some_and(|it| it.undoes.is_some());
     match (stops, is_undoing) {
-        (true, false) => Err("nothing new starts while it stops".to_owned()),
-        (false, true) => Err("nothing is undone unless the run stops".to_owned()),
+        (true, false) => Err("a step cannot start while the execution is stopping".to_owned()),
+        (false, true) => {
+            Err("a compensation step can only run while the execution is stopping".to_owned())
+        }
         (true, true) if of_run.to_undo() != Some(id) => {
-            Err("another step is undone first".to_owned())
+            Err("another step must be compensated first".to_owned())
         }
         (true, true) | (false, false) => step(known, run, id),
     }
 }
 
-/// Applies the holds that steps wait for. Every other step waits for none.
+/// Records which steps are blocked by holds, and clears the hold on all other steps.
 pub(super) fn held(known: &mut Known, event: &ExecutionHeld) -> Fold {
     if event.held.iter().all(|held| held.steps.is_empty()) {
-        return Err("it holds no step".to_owned());
+        return Err("the event lists no held steps".to_owned());
     }
     known.was_held = true;
     for step in running(known, event.run_id)?.steps.values_mut() {
@@ -131,12 +133,12 @@ pub(super) fn judged(known: &mut Known, event: &Arc<StepJudged>) -> Fold {
             until,
         });
     }
-    // Only the last proposal counts, so the answer to an older one changes nothing.
+    // Only the latest proposal counts, so a verdict on an older one is ignored.
     Ok(())
 }
 
-/// Returns how long a verdict lets the step start. If people have to agree first, it is asked for again once
-/// they have.
+/// Returns the time until which a verdict allows the step to start. If approval is required first, a new verdict is
+/// requested after the approval.
 fn judged_until(run: &Run, event: &StepJudged) -> Option<Timestamp> {
     if !event.facts.are_momentary() {
         return None;
@@ -170,8 +172,8 @@ pub(super) fn blocked(known: &mut Known, event: &Arc<StepBlocked>) -> Fold {
     }
 }
 
-/// Applies a vote. It counts if its block is open, its recorded time is before the expiry, and its
-/// voter may vote. Other votes stay in the history and change nothing.
+/// Applies an approval. It counts if its block is open, it was recorded before the expiry, and the voter is
+/// eligible. Other votes remain in the history but have no effect.
 pub(super) fn approved(known: &mut Known, recorded: &Recorded, event: &ExecutionApproved) -> Fold {
     let effective = known.effective(&event.step_id);
     let is_author =
@@ -254,11 +256,11 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
     let may_start =
         |step: &PlanStep| step.undoes.is_some() || ready(run, step) && missed(run, step).is_none();
     if !plan_step.is_some_and(may_start) {
-        return Err("a step that it needs is not completed".to_owned());
+        return Err("a required step has not completed".to_owned());
     }
     let step = moving_step(known, event.run_id, &event.step_id)?;
     if event.attempt != step.attempts + 1 {
-        return Err(format!("attempt {} is next", step.attempts + 1));
+        return Err(format!("expected attempt {}", step.attempts + 1));
     }
     match (&step.state, event.takeover) {
         (StepState::Started(_), true) => {}
@@ -267,7 +269,7 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
         _ => return Err("the step is not waiting to start".to_owned()),
     }
     if let StepState::Started(left) = &step.state {
-        // The process that takes over cannot know how far the call had come.
+        // After a takeover, the outcome of the abandoned call is unknown.
         let doubt = Doubt {
             since: event.started_at,
             code: CALL_LOST.to_owned(),
@@ -280,7 +282,7 @@ pub(super) fn started(known: &mut Known, recorded: &Recorded, event: &StepStarte
     step.reservations.record_attempt();
     step.tokens.insert(event.attempt, event.token_hash);
     if !event.takeover {
-        // A report about an earlier attempt did not end the step, so it is dropped.
+        // Drop any report for an earlier attempt, since it did not finish the step.
         step.report = None;
         step.tries += 1;
     }
@@ -306,10 +308,10 @@ fn delays_compensation(rules: u32) -> bool {
 pub(super) fn accepted(known: &mut Known, event: &StepAccepted) -> Fold {
     let step = step(known, event.run_id, &event.step_id)?;
     let StepState::Started(attempt) = &step.state else {
-        return Err("the step is not under way".to_owned());
+        return Err("the step is not running".to_owned());
     };
     if attempt.number != event.attempt {
-        return Err(format!("attempt {} is under way", attempt.number));
+        return Err(format!("expected the current attempt {}", attempt.number));
     }
     step.state = StepState::Accepted {
         attempt: event.attempt,
@@ -318,8 +320,8 @@ pub(super) fn accepted(known: &mut Known, event: &StepAccepted) -> Fold {
     Ok(())
 }
 
-/// Records a report. It ends nothing by itself: the process that drives the execution acts on it.
-/// After the last attempt of a step, a report that an attempt was not done settles its outcome.
+/// Records a report. The report itself does not finish the step: the process that drives the execution acts on it.
+/// After a step's last attempt, a failure report resolves that attempt's unknown outcome.
 pub(super) fn reported(known: &mut Known, event: &Arc<StepReported>) -> Fold {
     let step = step_of_last_run(known, event.run_id, &event.step_id)?;
     let is_over = matches!(step.state, StepState::Failed { .. });
@@ -329,13 +331,13 @@ pub(super) fn reported(known: &mut Known, event: &Arc<StepReported>) -> Fold {
         ReportedOutcome::Failed => step.in_flight(),
     };
     if !counts {
-        return Err("the step is not under way".to_owned());
+        return Err("the step is not running".to_owned());
     }
     if event.attempt == 0 || event.attempt > step.attempts {
         return Err(format!("attempt {} was never started", event.attempt));
     }
     if step.earlier_report(event.attempt).is_some() {
-        return Err("it was reported before".to_owned());
+        return Err("the attempt was already reported".to_owned());
     }
     step.report = Some(Arc::clone(event));
     if is_over && event.outcome == ReportedOutcome::Failed {
@@ -345,8 +347,8 @@ pub(super) fn reported(known: &mut Known, event: &Arc<StepReported>) -> Fold {
     Ok(())
 }
 
-/// Applies a success. The first success for a step's key counts, whichever attempt brought it. It
-/// counts even if a later attempt has failed meanwhile, and after the end of the run.
+/// Applies a success. The first success for a step's key wins, from any attempt. It counts even if a later attempt
+/// has since failed or the run has finished.
 pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
     let version = known.head.version + 1;
     let supplier = supplier(known, event);
@@ -362,7 +364,7 @@ pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
         | StepState::Pending
         | StepState::Proposed { .. }
         | StepState::Failed { .. } => {
-            // A reported effect had happened by the time of the report, whenever the executor read
+            // Use the time of the report: the effect had happened by then, regardless of when the executor read
             // it.
             let report = step.report.take();
             let reported = report.filter(|report| report.attempt == event.attempt);
@@ -383,11 +385,11 @@ pub(super) fn completed(known: &mut Known, event: &StepCompleted) -> Fold {
             }
             ended_well(known, event.run_id, at)
         }
-        _ => Err("the step has ended before".to_owned()),
+        _ => Err("the step has already finished".to_owned()),
     }
 }
 
-/// Who supplied the output of a step: the sender of a signal with data, or a user who reported it.
+/// Returns who supplied a step's output: the sender of a signal with data, or the user who reported it.
 fn supplier(known: &Known, event: &StepCompleted) -> Option<Influence> {
     let (id, step) = (&event.step_id, known.effective(&event.step_id)?);
     if let Some(name) = step.signal_name() {
@@ -415,7 +417,7 @@ fn supplier(known: &Known, event: &StepCompleted) -> Option<Influence> {
     ))
 }
 
-/// Updates the rollback after the outcome of a step has become known late.
+/// Updates the rollback after a step's outcome becomes known late.
 pub(super) fn outcome_became_known(known: &mut Known, run: RunId, id: &StepId, rules: u32) -> Fold {
     if !Rules::recorded(rules).finish_rollbacks() {
         return Ok(());
@@ -431,7 +433,7 @@ pub(super) fn outcome_became_known(known: &mut Known, run: RunId, id: &StepId, r
     if !is_ended && run.steps.get(id).is_some_and(has_output) {
         run.restore_compensations(id);
     }
-    // While the run lasts, the executor records this with an event of its own.
+    // While the run is active, the executor records this in a separate event.
     let completed = run
         .steps
         .get(id)
@@ -452,10 +454,10 @@ pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
     let (stopping, version) = (known.stop.is_some(), known.head.version + 1);
     let step = step(known, event.run_id, &event.step_id)?;
     if !step.in_flight() || event.attempt != step.attempts {
-        return Err("the attempt is not under way".to_owned());
+        return Err("the attempt is not running".to_owned());
     }
     let is_last = event.next_attempt_at.is_none();
-    // A final report of failure is kept, so that nobody can contradict it later.
+    // Keep a final failure report, so that it cannot be contradicted later.
     step.report = step.report.take().filter(|report| {
         let is_its = report.attempt == event.attempt;
         is_last && is_its && report.outcome == ReportedOutcome::Failed
@@ -478,7 +480,7 @@ pub(super) fn failed(known: &mut Known, event: &Arc<StepFailed>) -> Fold {
     }
     if let Some(at) = event.next_attempt_at {
         if stopping && step.undoes.is_none() {
-            return Err("nothing is tried again while it stops".to_owned());
+            return Err("a step cannot be retried while the execution is stopping".to_owned());
         }
         step.tries = step.tries_after(&event.error_code, event.unsent);
         step.state = StepState::RetryWait { at };
@@ -508,7 +510,7 @@ pub(super) fn skipped(known: &mut Known, event: &StepSkipped) -> Fold {
     let compiled = Arc::clone(&run.judged.compiled);
     let plan_step = compiled.plan.step(&event.step_id);
     if !plan_step.is_some_and(|step| step.undoes.is_some() || ready(run, step)) {
-        return Err("a step before it is not over".to_owned());
+        return Err("a preceding step has not finished".to_owned());
     }
     let step = moving_step(known, event.run_id, &event.step_id)?;
     match step.state {
@@ -522,7 +524,7 @@ pub(super) fn skipped(known: &mut Known, event: &StepSkipped) -> Fold {
     }
 }
 
-/// Applies that a step was undone. The step that undoes it has been completed before.
+/// Marks a step as compensated. Its compensation step must already have completed.
 pub(super) fn compensated(known: &mut Known, event: &StepCompensated) -> Fold {
     let run = running(known, event.run_id)?;
     let next = run.to_undo().and_then(|id| run.steps.get(id));
@@ -530,7 +532,7 @@ pub(super) fn compensated(known: &mut Known, event: &StepCompensated) -> Fold {
         step.undoes.as_ref() == Some(&event.step_id) && step.output().is_some()
     });
     if !is_done {
-        return Err("nothing has undone the step".to_owned());
+        return Err("no compensation has completed for the step".to_owned());
     }
     run.mark_undone(&event.step_id);
     Ok(())

@@ -1,8 +1,8 @@
-//! Repeated requests, and the requester's reports that decide them.
+//! Deduplication of identical requests, based on the requester's reports.
 //!
-//! A client that repeats a request may have lost the response, or may want the effect again. The two cases
-//! differ in one fact: whether it has received the result. The client reports that fact, and an identical
-//! request joins the earlier execution until then.
+//! A client that repeats a request may have lost the response, or may want the effect again. The difference is
+//! whether it has received the result. The client reports when it has, and until then an identical request joins
+//! the earlier execution.
 
 use contracts::{
     canonical::Digest,
@@ -27,23 +27,22 @@ use crate::{
     record,
 };
 
-/// How long after its end an uncollected execution can be joined. A day covers an approval that is given
-/// overnight.
+/// How long a finished, uncollected execution can be joined. One day covers an overnight approval.
 pub const JOIN_WINDOW_MS: u64 = 24 * 60 * 60 * 1000;
 
 /// Some clients open a new session for each poll. Their disconnects must not fill the history, which would
 /// stop the execution.
 const DISCONNECTS_UNTIL_VERSION: u64 = 1000;
 
-/// The id of the execution with this number among a sender's identical requests. Numbers count from 1
-/// without gaps, so concurrent requests compete for the same id and the log's append decides between them.
+/// Derives the execution ID for the given occurrence of a sender's identical requests. Numbers start at 1 and have
+/// no gaps, so concurrent requests compete for the same ID and the append to the log picks the winner.
 pub fn repetition_id(
     workspace: &WorkspaceId,
     sender: &PrincipalId,
     request: &Digest,
     number: u64,
 ) -> ExecutionId {
-    /// A namespace of this project, drawn at random once.
+    /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x6c41_e9b3_2f7d_4a58_b0c6_91d4_7e35_a8f2);
     let (request, number) = (request.to_string(), number.to_string());
     let parts = [workspace.as_str(), sender.as_str(), &request, &number];
@@ -62,7 +61,7 @@ pub fn is_joinable(known: &Known, join: Join, now: Timestamp) -> bool {
         || (known.collected_at().is_none() && now.since_ms(known.updated_at()) < JOIN_WINDOW_MS)
 }
 
-/// A cancelled execution in which no step was called has no result to collect.
+/// Returns whether the execution was canceled before any step could take effect. It then has no result to collect.
 fn is_cancelled_without_effect(known: &Known) -> bool {
     let is_cancelled = known.ends_by(FailureCode::Cancelled).is_some();
     let mut steps = known.steps().into_iter().flatten();
@@ -72,8 +71,8 @@ fn is_cancelled_without_effect(known: &Known) -> bool {
         })
 }
 
-/// Records the state of the requester. Appends nothing if that is known already, or if the state does not
-/// apply: a report can always lose a race against the end of the execution, or against a retry.
+/// Records the requester's state. Appends nothing if the state is unchanged or does not apply, because a report can
+/// always lose a race with the end of the execution or with a retry.
 pub fn report_caller(known: &Known, state: CallerState, by: &Actor, now: Timestamp) -> Decision {
     let requester = known.requester();
     if by.person() != requester.person() {

@@ -1,4 +1,4 @@
-//! Pausing, resuming and retrying a run, and cancelling it by its own id.
+//! Pausing, resuming and retrying a run, and canceling it by run ID.
 
 use contracts::{
     events::{
@@ -14,17 +14,17 @@ use contracts::{
 use super::rejection::{Decision, Rejection, open};
 use crate::execution::state::{Known, Run, Stage};
 
-/// The place of a run within its execution.
+/// The position of a run within its execution.
 enum Place<'a> {
-    /// The run that is under way.
+    /// The active run.
     UnderWay(&'a Run),
-    /// The last run, which has ended.
+    /// The last run, which has finished.
     Last,
-    /// An earlier run, which was followed by another.
+    /// A run that was superseded by a later one.
     Earlier,
-    /// A requested run that the executor has not begun yet.
+    /// A requested run that the executor has not started yet.
     ToCome,
-    /// A requested run that never began, because the execution ended first.
+    /// A requested run that never started because the execution finished first.
     NeverBegun,
 }
 
@@ -61,7 +61,7 @@ fn place(known: &Known, run: RunId) -> Result<Place<'_>, Rejection> {
     })
 }
 
-/// The run that is meant if only its execution is named: the last one.
+/// Returns the last run, which is the default when a request specifies only the execution.
 pub fn last_run(known: &Known) -> Result<RunId, Rejection> {
     let is_over = known.is_ended() || known.stop.is_some();
     known.run_id().ok_or_else(|| match known.status() {
@@ -70,7 +70,7 @@ pub fn last_run(known: &Known) -> Result<RunId, Rejection> {
     })
 }
 
-/// Returns the run if it is under way and nothing ends it.
+/// Returns the run if it is active and not stopping.
 fn under_way(known: &Known, run: RunId) -> Result<&Run, Rejection> {
     match place(known, run)? {
         Place::UnderWay(under_way) => {
@@ -82,7 +82,7 @@ fn under_way(known: &Known, run: RunId) -> Result<&Run, Rejection> {
     }
 }
 
-/// Pauses a run. Nothing new starts from here on. Steps under way still end, and votes still count.
+/// Pauses a run. No new steps start, but running steps still finish and votes still count.
 pub fn pause(
     known: &Known,
     run: RunId,
@@ -109,7 +109,7 @@ pub fn pause(
 pub fn resume(known: &Known, run: RunId, by: &Actor, now: Timestamp) -> Decision {
     let under_way = under_way(known, run)?;
     if !under_way.paused {
-        // A run that was paused before has been resumed already, so this request is a repetition.
+        // If the run was ever paused, it has already been resumed and this request is a duplicate.
         return if under_way.was_paused {
             Ok(Vec::new())
         } else {
@@ -128,9 +128,9 @@ pub fn resume(known: &Known, run: RunId, by: &Actor, now: Timestamp) -> Decision
     ])
 }
 
-/// Continues a failed run with the steps that were not done. A run that ended by a decision of
-/// people is not retried, because that would bypass the decision. A step that may have been done
-/// and cannot be undone is repeated only if the caller confirms it.
+/// Resumes a failed run from its incomplete steps. A run stopped by a user decision cannot be retried, because that
+/// would bypass the decision. An irreversible step with an unknown outcome is repeated only if the caller confirms
+/// it.
 pub fn retry(
     known: &Known,
     run: RunId,
@@ -148,8 +148,8 @@ pub fn retry(
     retry_from(known, &asked, None, now)
 }
 
-/// Retries the last run as one of many, without any confirmation. A caller that has collected the failure may
-/// have repeated the request, so such an execution is rejected.
+/// Retries the last run as part of a bulk retry, without confirmations. An execution whose caller has collected the
+/// failure is rejected, because the caller may have resubmitted the request.
 pub fn retry_in_bulk(known: &Known, by: &Actor, reason: Option<&str>, now: Timestamp) -> Decision {
     let events = retry(known, last_run(known)?, &[], by, reason, now)?;
     if !events.is_empty() && known.collected_at().is_some() {
@@ -158,17 +158,17 @@ pub fn retry_in_bulk(known: &Known, by: &Actor, reason: Option<&str>, now: Times
     Ok(events)
 }
 
-/// A request for a retry.
+/// A retry request.
 #[derive(Debug, Clone, Copy)]
 pub struct Retry<'a> {
     pub run: RunId,
-    /// The steps that may have been done, or were done, and are done again all the same.
+    /// The steps to repeat even though they completed or have an unknown outcome.
     pub confirm: &'a [StepId],
     pub by: &'a Actor,
     pub reason: Option<&'a str>,
 }
 
-/// Decides like [`retry`], and records another step than the failed one as its beginning.
+/// Like [`retry`], but can record a step other than the failed one as the starting point.
 pub fn retry_from(
     known: &Known,
     &Retry {
@@ -181,10 +181,10 @@ pub fn retry_from(
     now: Timestamp,
 ) -> Decision {
     match place(known, run)? {
-        // The retry was requested before, and a later run came of it.
+        // The retry was already requested and produced a later run.
         Place::Earlier => Ok(Vec::new()),
         Place::UnderWay(_) | Place::ToCome => Err(Rejection::NotFailed(known.status())),
-        // The run before it is still the last one that ran.
+        // The preceding run is still the last one that actually ran.
         Place::NeverBegun => Err(Rejection::RunNotFound(run)),
         Place::Last => {
             let Stage::Failed {
@@ -235,8 +235,8 @@ pub fn retry_from(
     }
 }
 
-/// The compensation steps that a retry of a failed run repeats. It is empty if the retry resumes the plan instead,
-/// which it does if that is still possible and `from` does not name a compensation.
+/// Returns the compensation steps that a retry of a failed run repeats. The list is empty if the retry resumes the
+/// plan instead, which it does when that is still possible and `from` is not a compensation step.
 pub fn retried_compensations(known: &Known, from: Option<&StepId>) -> Vec<StepId> {
     let Stage::Failed {
         stop,
@@ -255,8 +255,7 @@ pub fn retried_compensations(known: &Known, from: Option<&StepId>) -> Vec<StepId
         .collect()
 }
 
-/// The steps that keep a failed run from going on: they may have been done, and nobody has said what
-/// became of them.
+/// Returns the steps that prevent a failed run from resuming: those with an unknown outcome and no resolution.
 pub fn unresolved(known: &Known, run: RunId) -> Vec<StepId> {
     let last = known.run().filter(|last| last.id(known.id) == run);
     let is_over = matches!(known.stage, Stage::Failed { .. });
@@ -270,8 +269,8 @@ pub fn unresolved(known: &Known, run: RunId) -> Vec<StepId> {
     }
 }
 
-/// Returns the steps to repeat although they may have been done. Fails unless the caller has
-/// confirmed every step that a person must agree to, or somebody has said so before.
+/// Returns the steps to repeat despite an unknown outcome. Fails unless every step that requires confirmation is
+/// confirmed by the caller or by an earlier resolution.
 fn confirmed(
     known: &Known,
     run: &Run,
@@ -304,7 +303,7 @@ fn confirmed(
     }
 }
 
-/// Cancels like [`cancel`], for callers that know the id of the run.
+/// Like [`cancel`], but identifies the execution by a run ID.
 pub fn cancel_run(
     known: &Known,
     run: RunId,
@@ -324,7 +323,7 @@ pub fn cancel(known: &Known, by: &Actor, reason: Option<&str>, now: Timestamp) -
     if known.ends_by(FailureCode::Cancelled).is_some() {
         return Ok(Vec::new());
     }
-    // A cancellation is accepted however long the history is.
+    // A cancellation is accepted even if the history is full.
     if known.is_ended() || (known.stop.is_some() && !known.may_cancel_stopping(known.rules)) {
         return Err(Rejection::Ended(known.status()));
     }
