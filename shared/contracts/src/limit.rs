@@ -1,4 +1,4 @@
-//! Limits over time: what a bundle counts, and how a step stands in them.
+//! Budgets: the limits over time that a bundle defines, and a step's usage of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,28 +11,28 @@ use crate::{
     ids::{ExecutionId, StepId},
 };
 
-/// A number of steps, and the money that they move, in each hour, day or month.
+/// A budget, which tracks the number of steps and the money they move per hour, day or month.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Limit {
-    /// What counts: `skill.key` for all its actions, or `skill.key/action`.
+    /// The actions to count: `skill.key` for all actions of a skill, or `skill.key/action` for one.
     pub of: BTreeSet<String>,
-    /// What has a count of its own: each `actor`, `skill` or `currency`, or each value of an input that
-    /// the bundle names in `inputs`. Without any there is one count for the whole workspace.
+    /// The dimensions to group by: `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`.
+    /// Each combination of values has its own total. If empty, there is one total for the whole workspace.
     #[serde(default)]
     pub by: BTreeSet<String>,
     pub per: Window,
-    /// Whether only steps count that run by themselves. What a person approved then leaves the count as it
-    /// is.
+    /// Whether to count only steps that run without approval. If true, approved steps do not count against the
+    /// budget.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub autonomous: bool,
-    /// Whether input values are compared exactly. By default, letter case, whitespace and Unicode forms are
-    /// normalised, so `Ann ` and `ann` share a total.
+    /// Whether input values are compared exactly. By default, case, whitespace and Unicode forms are normalized, so
+    /// `Ann ` and `ann` share a total.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exact_keys: bool,
 }
 
-/// The time after which a limit begins anew, in the time zone of the bundle.
+/// The period after which a budget resets, in the bundle's time zone.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -43,19 +43,19 @@ pub enum Window {
     Month,
 }
 
-/// The type of an input that policies see.
+/// The type of an input that is visible to policies.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum InputType {
     String,
-    /// A whole number.
+    /// An integer.
     Integer,
     Boolean,
 }
 
-/// The value of an input that policies may see.
+/// The value of an input that is visible to policies.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -76,20 +76,20 @@ impl InputValue {
     }
 }
 
-/// The values that policies may see, by the names that the manifest gives them.
+/// The input values that are visible to policies, keyed by the names that the manifest assigns.
 pub type VisibleInputs = BTreeMap<String, InputValue>;
 
-/// The time of a verdict, in the time zone of the bundle.
+/// The time of a verdict, in the bundle's time zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LocalTime {
     pub hour: u32,
     pub minute: u32,
-    /// From 1, Monday, to 7, Sunday.
+    /// The day of the week, from 1 (Monday) to 7 (Sunday).
     pub weekday: u32,
 }
 
-/// How a step stands in a limit: everything that counts so far, and the step itself.
+/// The usage of a budget in the current window, including the step being evaluated.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LimitStanding {
@@ -97,7 +97,7 @@ pub struct LimitStanding {
     pub window: String,
     #[serde(flatten)]
     pub tally: Tally,
-    /// Where the log records the total. Absent in predictions, and in verdicts of earlier releases.
+    /// The location of the total in the log. Omitted in predictions and in verdicts written by earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<BudgetVersion>,
 }
@@ -109,19 +109,19 @@ pub struct LimitStanding {
 #[serde(rename_all = "camelCase")]
 pub struct BudgetVersion {
     pub id: Digest,
-    /// 0 if the aggregate had no event yet.
+    /// The aggregate's version, or 0 if it had no events yet.
     pub version: u64,
 }
 
-/// What changed a budget's total.
+/// The cause of a change to a budget's total.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum BudgetChange {
-    /// A step is about to be allowed to start.
+    /// A share was reserved for a step that is about to be allowed to start.
     Reserved(Reservation),
-    /// A step had no effect.
+    /// A reservation was released because the step had no effect.
     Released(Reservation),
-    /// The total of an earlier release with this id was copied into the log.
+    /// The total with this ID, stored by an earlier release, was imported into the log.
     Imported(Digest),
 }
 
@@ -136,21 +136,21 @@ pub struct Reservation {
     pub share: Tally,
 }
 
-/// A number of steps, and the money that they move together.
+/// A number of steps and the total amount of money they move.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Tally {
     pub count: u32,
-    /// Absent if none of them moves money, or if the sum is not known.
+    /// The total amount. Omitted if no step moves money or the total is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub amount: Option<Amount>,
-    /// Whether the sum is not known: an amount could not be read, or there are several currencies.
+    /// Whether the total is unknown, because an amount could not be read or the currencies differ.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unsummed: bool,
 }
 
 impl Tally {
-    /// The sum of two tallies. The amount is unknown if either is, or if their currencies differ.
+    /// Adds two tallies. The amount is unknown if either amount is unknown or the currencies differ.
     #[must_use]
     pub fn plus(&self, other: &Self) -> Self {
         let amount = match (&self.amount, &other.amount) {
@@ -171,7 +171,7 @@ impl Tally {
         }
     }
 
-    /// Subtracts a part of this tally. An unknown amount stays unknown while any step counts.
+    /// Subtracts a part of this tally. An unknown amount remains unknown until the count reaches zero.
     #[must_use]
     pub fn minus(&self, part: &Self) -> Self {
         let count = self.count.saturating_sub(part.count);

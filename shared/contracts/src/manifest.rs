@@ -1,4 +1,4 @@
-//! Skill manifests as in the reference contract, and the actions and playbooks in their `metadata`.
+//! Skill manifests as defined by the reference contract, and the actions and playbooks in their `metadata`.
 
 use std::{
     borrow::Cow,
@@ -11,8 +11,8 @@ use serde_json::{Map, Value, json};
 
 use crate::{ids::ActionName, plan::RetryPolicy, time::Timestamp};
 
-/// The label of an action whose inputs can reach an arbitrary outside party, such as a read that
-/// fetches a URL. Flow rules treat it as sending data outside.
+/// The label for an action whose inputs can reach an arbitrary external party, such as a read that fetches a URL.
+/// Flow rules treat such an action as sending data externally.
 pub const OPEN_WORLD: &str = "open-world";
 
 macro_rules! document {
@@ -25,7 +25,7 @@ macro_rules! document {
         }
 
         impl $name {
-            /// JSON Schema of this document.
+            /// Returns the JSON Schema of this document.
             pub fn schema() -> Value {
                 schemars::schema_for!(Self).to_value()
             }
@@ -34,16 +34,16 @@ macro_rules! document {
 }
 
 document! {
-    /// A signed description of a skill. Written again it is the JSON that was read, member by
-    /// member, because those are the bytes that were signed. Unknown members are refused, so that
-    /// everything that was signed is also understood; `metadata` is free.
+    /// A signed description of a skill. It serializes back to the JSON that was parsed, field for field, because
+    /// that JSON is what was signed. Unknown fields are rejected, so that everything signed is also understood.
+    /// `metadata` may contain arbitrary fields.
     SkillManifest {
         schema_version: String,
         skill: ManifestSkill,
         publisher: ManifestPublisher,
         artifact: ManifestArtifact,
         compatibility: ManifestCompatibility,
-        /// [`SkillMetadata`].
+        /// The skill's actions, playbooks and other metadata. See [`SkillMetadata`].
         #[serde(default, skip_serializing_if = "Optional::is_absent")]
         metadata: Optional<Map<String, Value>>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -53,7 +53,7 @@ document! {
     ManifestSkill {
         key: String,
         version: String,
-        /// How it runs: `nats:<name>` or `builtin:<name>`.
+        /// The entry point that runs the skill: `nats:<name>` or `builtin:<name>`.
         entry_point: String,
     }
 
@@ -73,7 +73,7 @@ document! {
     ArtifactFile {
         path: String,
         digest: String,
-        /// In bytes.
+        /// The file size in bytes.
         size: i64,
     }
 
@@ -100,11 +100,11 @@ document! {
     }
 
     ManifestSignature {
-        /// `ed25519` or `rsa-pss-sha256`.
+        /// The signature algorithm: `ed25519` or `rsa-pss-sha256`.
         algorithm: String,
-        /// In base64.
+        /// The base64-encoded signature.
         signature: String,
-        /// SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64.
+        /// The public key: SPKI in PEM or base64, or the 32 raw bytes of an Ed25519 key in base64.
         public_key: String,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         key_id: Option<String>,
@@ -116,13 +116,13 @@ document! {
         metadata: Option<Map<String, Value>>,
     }
 
-    /// One thing a skill can do.
+    /// An action that a skill provides.
     ActionDefinition {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         description: Option<String>,
-        /// JSON Schema of its inputs.
+        /// The JSON Schema of the action's inputs.
         input: Value,
-        /// JSON Schema of its output.
+        /// The JSON Schema of the action's output.
         output: Value,
         effect: Effect,
         risk: DeclaredRisk,
@@ -130,21 +130,20 @@ document! {
         labels: BTreeSet<String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         amount: Option<AmountPointer>,
-        /// Inputs that policy may see and that are recorded with each verdict: a name, and the JSON pointer
-        /// to a text of up to 256 bytes, a whole number or a boolean.
+        /// Inputs that are visible to policies and recorded with each verdict. Maps a name to the JSON pointer of
+        /// an integer, a boolean, or a string of up to 256 bytes.
         #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
         visible: BTreeMap<String, String>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         timeout_ms: Option<u64>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         retry: Option<RetryPolicy>,
-        /// Whether the worker does a call once, however often it comes under the same idempotency
-        /// key. Only then is it called again after an attempt that may have been done, if the
-        /// effect is `external`, `money` or `irreversible`. Where it is absent, `retry` with more
-        /// than one attempt says the same.
+        /// Whether the worker deduplicates calls by idempotency key. If the effect is `external`, `money` or
+        /// `irreversible`, an attempt with an unknown outcome is retried only if this is true. If omitted, it is
+        /// true when `retry` allows more than one attempt.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         remembers_keys: Option<bool>,
-        /// How MCP clients see an action that was imported from an MCP server.
+        /// How the action is presented to MCP clients, if it was imported from an MCP server.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         mcp: Option<McpListing>,
     }
@@ -166,21 +165,22 @@ document! {
         default_currency: Option<String>,
     }
 
-    /// A draft with parameters, for intents of a known kind.
+    /// A playbook: a parameterized draft for a known kind of intent.
     Playbook {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         description: Option<String>,
-        /// An intent whose text holds one of these, whatever its case, uses this playbook.
+        /// Trigger phrases. An intent whose text contains one of them uses this playbook. Matching is
+        /// case-insensitive.
         #[serde(default)]
         phrases: Vec<String>,
-        /// JSON Schema of `metadata.params`.
+        /// The JSON Schema of the intent's `metadata.params`.
         params: Value,
-        /// A draft in which `{"$param": "<pointer>"}` stands for a parameter.
+        /// The draft. Use `{"$param": "<pointer>"}` to reference a parameter.
         draft: Value,
     }
 }
 
-/// What the control plane reads of a manifest's `metadata`; other members are the publisher's own.
+/// The fields of a manifest's `metadata` that the control plane reads. Publishers may add their own fields.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SkillMetadata {
@@ -193,7 +193,8 @@ pub struct SkillMetadata {
 }
 
 impl SkillManifest {
-    /// JSON Schema of this document with all that the control plane reads of `metadata`, for editors.
+    /// Returns the JSON Schema of a manifest for use in editors, including the `metadata` fields that the control
+    /// plane reads.
     pub fn complete_schema() -> Value {
         let mut schema = Self::schema();
         let mut metadata = schemars::schema_for!(SkillMetadata).to_value();
@@ -212,7 +213,7 @@ impl SkillManifest {
         schema
     }
 
-    /// The actions and playbooks in `metadata`. Empty if the manifest has no `metadata`.
+    /// Returns the actions and playbooks in `metadata`. The result is empty if the manifest has no `metadata`.
     pub fn skill_metadata(&self) -> Result<SkillMetadata, serde_json::Error> {
         match self.metadata.given() {
             Some(members) => serde_json::from_value(Value::Object(members.clone())),
@@ -221,8 +222,8 @@ impl SkillManifest {
     }
 }
 
-/// A member that may be left out. `null` means the same, but changes the bytes that the publisher
-/// signed.
+/// An optional field that distinguishes omitted from `null`. Both mean the same, but differ in the bytes that the
+/// publisher signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Optional<T> {
     #[default]
@@ -277,7 +278,7 @@ impl<T: JsonSchema> JsonSchema for Optional<T> {
     }
 }
 
-/// The part of an MCP server that an action stands for, as the server listed it.
+/// The MCP server feature that an action represents, as listed by the server.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub enum McpListing {
@@ -285,9 +286,9 @@ pub enum McpListing {
     Tool(Map<String, Value>),
     /// A prompt.
     Prompt(Map<String, Value>),
-    /// The request `resources/list`.
+    /// The `resources/list` request.
     ListResources {},
-    /// The request `resources/read`.
+    /// The `resources/read` request.
     ReadResource {
         /// The server's resource templates.
         templates: Vec<Map<String, Value>>,
@@ -296,25 +297,25 @@ pub enum McpListing {
     },
 }
 
-/// What an action does to the world.
+/// The kind of side effect that an action has.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Effect {
-    /// Changes nothing.
+    /// The action changes nothing.
     Read,
-    /// Changes something inside, and can be undone.
+    /// The action makes an internal change that can be reversed.
     Write,
-    /// Reaches someone or something outside.
+    /// The action reaches an external person or system.
     External,
-    /// Moves money.
+    /// The action moves money.
     Money,
-    /// Cannot be undone.
+    /// The action cannot be reversed.
     Irreversible,
 }
 
-/// The risk a publisher declares; policy and facts can only raise it.
+/// The risk level declared by the publisher. Policies and facts can raise it but never lower it.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -325,12 +326,12 @@ pub enum DeclaredRisk {
     High,
 }
 
-/// Everything that was checked about a manifest, and what was found.
+/// The results of all verification checks on a manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "the reference contract reports each check on its own"
+    reason = "the reference contract reports each check separately"
 )]
 pub struct VerificationReport {
     pub verified: bool,

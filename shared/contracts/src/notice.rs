@@ -1,32 +1,32 @@
-//! Notices: the rules by which a workspace has people told of what happens.
+//! Notification rules, which define the events that a workspace sends to each destination.
 //!
-//! A rule names destinations and nothing else about them. Their addresses are settings of the
-//! operator, so no caller of the API can make a service connect to an address.
+//! A rule refers to destinations only by name. The operator configures their addresses, so an API caller cannot
+//! make a service connect to an arbitrary address.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::{ids::DestinationName, time::Timestamp};
 
-/// The most rules of a workspace, and the most destinations of one rule.
+/// The maximum number of rules per workspace, and of destinations per rule.
 pub const RULES_MAX: usize = 32;
 pub const DESTINATIONS_MAX: usize = 16;
 
-/// A happening that people can be told of.
+/// An event that can trigger a notification.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 pub enum Happening {
-    /// A step waits for votes.
+    /// A step is waiting for approval.
     #[serde(rename = "approval.waits")]
     ApprovalWaits,
-    /// A step still waits for votes, and soon it is too late.
+    /// A pending approval is about to expire.
     #[serde(rename = "approval.expires")]
     ApprovalExpires,
-    /// A step has waited so long that policy lets further people vote.
+    /// A pending approval was escalated, so policy allows additional approvers to vote.
     #[serde(rename = "approval.escalated")]
     ApprovalEscalated,
-    /// An execution failed, other than by a cancel.
+    /// An execution failed for a reason other than cancellation.
     #[serde(rename = "execution.failed")]
     ExecutionFailed,
     #[serde(rename = "incident.raised")]
@@ -57,29 +57,29 @@ impl Happening {
     }
 }
 
-/// The destinations that are told of some happenings.
+/// A notification rule: a set of triggers and the destinations to notify.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NoticeRule {
     #[schemars(extend("minItems" = 1, "uniqueItems" = true))]
     pub on: Vec<Happening>,
-    /// Names of destinations, as the operator chose them.
+    /// The destinations to notify, by the names that the operator configured.
     #[schemars(extend("minItems" = 1, "maxItems" = DESTINATIONS_MAX, "uniqueItems" = true))]
     pub to: Vec<DestinationName>,
-    /// How long before the expiry `approval.expires` comes, in minutes. An hour where it is absent, and
-    /// never earlier than half of the time that there is.
+    /// How many minutes before expiry to send `approval.expires`. Defaults to 60. It is never sent before half of
+    /// the approval window has elapsed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("minimum" = 1, "maximum" = 10_080))]
     pub minutes_before: Option<u32>,
 }
 
-/// The way in which a destination is told.
+/// The delivery method of a destination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DestinationKind {
-    /// A signed request, by the rules of Standard Webhooks.
+    /// An HTTP request signed according to the Standard Webhooks specification.
     Webhook,
-    /// An incoming webhook of Slack, or of what understands the same.
+    /// A Slack or Slack-compatible incoming webhook.
     Slack,
     Mail,
 }
@@ -94,15 +94,15 @@ impl DestinationKind {
     }
 }
 
-/// Whether a destination can be told anything.
+/// Whether a destination can receive notifications.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum DestinationState {
-    /// Nothing speaks against it.
+    /// The destination has no known problems.
     Ready,
-    /// The last few messages were not taken. They are kept, and sent again.
+    /// Recent deliveries failed. The messages are kept and retried.
     Failing,
-    /// The operator has no destination of this name.
+    /// The operator has not configured a destination with this name.
     Unknown,
 }
 
@@ -116,7 +116,7 @@ impl DestinationState {
     }
 }
 
-/// How a destination stands.
+/// The status of a destination.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Destination {
@@ -124,7 +124,7 @@ pub struct Destination {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<DestinationKind>,
     pub state: DestinationState,
-    /// Why it takes nothing. No address and no secret stands here.
+    /// The reason deliveries fail. It never contains an address or a secret.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     pub since: Timestamp,

@@ -1,8 +1,8 @@
-//! Inputs and outputs of operations, one module per aggregate.
+//! Inputs and outputs of operations, with one module per aggregate.
 //!
-//! The fields of the reference contract come first. They keep their names, and required fields stay
-//! required. Fields that this project adds are optional. Inputs refuse unknown members, so that a
-//! misspelt option is an error and never a silent default. An idempotency key travels as a header.
+//! Fields from the reference contract come first. They keep their names, and required fields remain required.
+//! Fields added by this project are optional. Inputs reject unknown fields, so that a misspelled option causes an
+//! error instead of silently using the default. The idempotency key is sent as a header.
 
 /// Declares the structs of one operation: the required fields, then the optional ones.
 macro_rules! message {
@@ -27,7 +27,7 @@ macro_rules! message {
         #[serde(rename_all = "camelCase", deny_unknown_fields)]
         $item
     };
-    // Outputs accept unknown members, because a newer server may add some.
+    // Outputs accept unknown fields, because a newer server may add some.
     (@output $item:item) => {
         #[derive(Debug, Clone, PartialEq, serde::Serialize, serde::Deserialize, schemars::JsonSchema)]
         #[serde(rename_all = "camelCase")]

@@ -12,56 +12,56 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.action.list`: what may be asked for now, by skill and action. Of each skill it is the
-    /// version that a plan gets which names none. Not in the reference contract.
+    /// `controlPlane.action.list`: Lists the available actions, ordered by skill and action. For each skill, it
+    /// returns the version that a plan uses if it does not specify one. Not in the reference contract.
     input ListInput {
     }, optional {
-        /// Words of its name, its description or its labels, in any case: 1 to 200 characters.
+        /// Text to search for in an action's name, description and labels. Case-insensitive, 1 to 200 characters.
         #[schemars(extend("minLength" = 1, "maxLength" = SEARCH_CHARS_MAX))]
         text: String,
         skill_key: SkillKey,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// The `nextCursor` of the answer before, with the same filters.
+        /// The `nextCursor` from the previous response. Use the same filters.
         cursor: String,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output ListOutput {
         items: Vec<ActionSummary>,
-        /// How many there are, whatever the limit.
+        /// The total number of matching items, regardless of `limit`.
         total: u64,
     }, optional {
-        /// The place where the next page begins; absent on the last one.
+        /// The cursor for the next page. Omitted on the last page.
         next_cursor: String,
         /// The descriptions of the skills on this page.
         skill_descriptions: BTreeMap<SkillKey, String>,
         position: Positions,
     }
 
-    /// One thing that a plan's step can do.
+    /// An action that a step can use.
     output ActionSummary {
-        /// The name for drafts: `support.refunds/refund`.
+        /// The name to use in a draft, such as `support.refunds/refund`.
         uses: String,
         skill_key: SkillKey,
         version: SkillVersion,
         action: ActionName,
-        /// JSON Schema of its inputs.
+        /// The JSON Schema of the action's inputs.
         input: Value,
-        /// JSON Schema of its output.
+        /// The JSON Schema of the action's output.
         output: Value,
         effect: Effect,
-        /// The publisher's word; policy may see more.
+        /// The risk declared by the publisher. Policy may assign a higher risk.
         risk: DeclaredRisk,
         labels: BTreeSet<String>,
     }, optional {
         description: String,
-        /// Whether a worker serves it now; absent where the broker does not tell.
+        /// Whether a worker is currently connected for the action. Omitted if the broker does not report this.
         is_served: bool,
         /// The names of the inputs that policies can read.
         visible: BTreeSet<String>,
-        /// Set if the action was imported from an MCP server.
+        /// Present if the action was imported from an MCP server.
         mcp: McpListing,
     }
 }

@@ -15,86 +15,87 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.approval.list`: the steps that wait for votes, and that the caller may vote
-    /// on; those that expire first come first. Not in the reference contract.
+    /// `controlPlane.approval.list`: Lists the pending approvals that the caller may vote on, ordered by earliest
+    /// expiry. Not in the reference contract.
     input ListInput {
     }, optional {
-        /// Also what waits for the votes of others.
+        /// Whether to include approvals that only others can vote on.
         all: bool,
         execution_id: ExecutionId,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// The `nextCursor` of the answer before, with the same filters.
+        /// The `nextCursor` from the previous response. Use the same filters.
         cursor: String,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output ListOutput {
         items: Vec<ApprovalSummary>,
-        /// How many there are, whatever the limit.
+        /// The total number of matching items, regardless of `limit`.
         total: u64,
     }, optional {
-        /// For what follows; absent where nothing does.
+        /// The cursor for the next page. Omitted on the last page.
         next_cursor: String,
         position: Positions,
     }
 
-    /// One step that waits for votes.
+    /// A step that is waiting for approval.
     output ApprovalSummary {
         execution_id: ExecutionId,
         step_id: StepId,
         risk_tier: RiskTier,
         opened_at: Timestamp,
         approval: OpenApproval,
-        /// Whether an approval of the caller would count now. A caller in `approval.excluded` can only reject or
+        /// Whether the caller's approval would count now. A caller listed in `approval.excluded` can only reject or
         /// correct the step.
         may_vote: bool,
     }, optional {
-        /// Who asked for the execution, and has no vote on it.
+        /// The requester, who cannot vote on the execution.
         actor_id: PrincipalId,
         #[schemars(extend("x-pii" = true))]
         text: String,
         uses: Pin,
         action: ActionName,
-        /// The money that it moves.
+        /// The amount of money that the step moves.
         amount: Amount,
         /// The amount for display, such as `24.50 EUR`. Clients should not format `amount` themselves.
         amount_text: String,
-        /// What the action would be given, for who holds `trace.read` and `trace.payloads`, and for who
-        /// asked for it.
+        /// The inputs that the action would receive. Returned only to the requester and to callers with both
+        /// `trace.read` and `trace.payloads`.
         #[schemars(extend("x-pii" = true))]
         inputs: Value,
-        /// Set where texts and lists of `inputs` are cut short: `controlPlane.execution.get` has them whole.
+        /// Whether strings or lists in `inputs` were truncated. Use `controlPlane.execution.get` for the complete
+        /// values.
         inputs_are_cut: bool,
-        /// Other steps of the workspace with the same action and the same inputs, the last first: ten at
-        /// most, of the last seven days.
+        /// Possible duplicates: up to ten other steps in the workspace from the last seven days with the same
+        /// action and inputs, newest first.
         alike: Vec<AlikeStep>,
-        /// When the requester disconnected, if it has not returned. Nobody may be waiting for the result.
+        /// The time the requester disconnected, if it has not reconnected. It may not be waiting for the result.
         caller_disconnected_at: Timestamp,
-        /// Who influenced the inputs after the request, oldest first. For a compensation, this includes
-        /// corrections of the step that it reverses.
+        /// Changes that affected the inputs after the request was submitted, oldest first. For a compensation, this
+        /// includes corrections of the step that it reverses.
         changes: Vec<InputChange>,
-        /// Effects that this step has had before, or may have had.
+        /// Effects that earlier attempts of this step had or may have had.
         earlier_effects: Vec<EarlierEffect>,
         /// The last five comments on the execution, oldest first.
         comments: Vec<Comment>,
-        /// The number of all its comments.
+        /// The total number of comments on the execution.
         comment_count: u32,
     }
 
-    /// A correction of a step's inputs, or an output that somebody supplied in place of a worker.
+    /// A correction of a step's inputs, or an output supplied by a principal instead of a worker.
     output InputChange {
         kind: ChangeKind,
-        /// The step that was changed: the one to approve, or one whose output it uses.
+        /// The step that was changed: either the step awaiting approval or a step whose output it uses.
         step_id: StepId,
         by: PrincipalId,
         at: Timestamp,
     }, optional {
         reason: String,
-        /// The values that a correction changed, 20 at most. They require the same grants as `inputs`.
+        /// Up to 20 values that a correction changed. Reading them requires the same grants as `inputs`.
         fields: Vec<FieldChange>,
-        /// Set if more values changed than `fields` lists.
+        /// Whether more values changed than are listed in `fields`.
         has_more_fields: bool,
     }
 
@@ -119,30 +120,30 @@ message! {
         amount_text: String,
     }
 
-    /// A step that does the same as another one.
+    /// Another step with the same action and inputs.
     output AlikeStep {
         execution_id: ExecutionId,
         step_id: StepId,
         status: AlikeStatus,
-        /// Since when it stands so.
+        /// The time the step entered this status.
         since: Timestamp,
     }
 }
 
-/// How somebody influenced the inputs of a step.
+/// The kind of change that affected a step's inputs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {
-    /// They replaced the inputs, with `execution.correct` or `execution.retry`.
+    /// The inputs were replaced using `execution.correct` or `execution.retry`.
     Correction,
-    /// They supplied the output, with `execution.resolve` or `execution.step.report`.
+    /// The output was supplied using `execution.resolve` or `execution.step.report`.
     Output,
-    /// They sent the data of the signal that the step waited for.
+    /// Data was supplied in the signal that the step waited for.
     Signal,
 }
 
 impl InputChange {
-    /// A sentence that names the change, without any value.
+    /// Returns a sentence that describes the change without revealing any values.
     pub fn headline(&self) -> String {
         let what = match self.kind {
             ChangeKind::Correction => "corrected the inputs of",
@@ -154,7 +155,7 @@ impl InputChange {
 }
 
 impl EarlierEffect {
-    /// A sentence that describes the effect.
+    /// Returns a sentence that describes the effect.
     pub fn headline(&self) -> String {
         let what = match self.status {
             AlikeStatus::Completed => "this step already completed",
@@ -167,18 +168,18 @@ impl EarlierEffect {
     }
 }
 
-/// Whether the same was done before.
+/// The status of an identical step or an earlier attempt.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum AlikeStatus {
-    /// Its approval was requested, and it has not started. It may already be approved.
+    /// Approval was requested and the step has not started. It may already be approved.
     Waiting,
-    /// Its skill was called.
+    /// The step's skill was called.
     Started,
     Completed,
-    /// It failed, and nobody knows whether its effect happened.
+    /// The step failed with an unknown outcome.
     MayHaveBeenDone,
 }
 

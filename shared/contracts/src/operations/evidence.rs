@@ -11,69 +11,71 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.evidence.checkpoint`: what the log holds now, signed. Who keeps it sees later
-    /// whether anything of it was changed, taken out or put in.
+    /// `controlPlane.evidence.checkpoint`: Returns a signed checkpoint of the log's current contents. Keep it to
+    /// detect later whether events were changed, removed or inserted.
     input CheckpointInput {
     }, optional {
-        /// The `position` of an earlier checkpoint, to be shown that the log grew out of it.
+        /// The `position` of an earlier checkpoint. The response then proves that the current log extends that
+        /// checkpoint.
         since: Positions,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output CheckpointOutput {
-        /// A signed note: for each stream, how many events it holds and the root over their hashes.
+        /// A signed note that contains each stream's event count and the Merkle root of its event hashes.
         checkpoint: String,
-        /// The key that it is checked with, as the control plane says: who checks has it from
-        /// elsewhere.
+        /// The verification key, as reported by the control plane. To verify the checkpoint, obtain the key from an
+        /// independent source.
         verifier: String,
     }, optional {
-        /// For each stream of `since` that holds as much still, the consistency proof of RFC 6962.
+        /// An RFC 6962 consistency proof for each stream in `since` that still contains at least as many events.
         consistency: BTreeMap<String, Vec<Digest>>,
         position: Positions,
     }
 
-    /// `controlPlane.evidence.get`: the whole history of an execution and of what it was decided on,
-    /// byte for byte, each event with the proof that it is in a signed checkpoint.
+    /// `controlPlane.evidence.get`: Returns the complete history of an execution and of the skills and policies
+    /// that its decisions were based on, exactly as stored. Each event has a proof of inclusion in a signed
+    /// checkpoint.
     input GetInput {
         execution_id: ExecutionId,
     }, optional {
-        /// The `position` of a checkpoint that somebody has kept, to be shown that the log grew out of
-        /// it.
+        /// The `position` of a saved checkpoint. The response then proves that the current log extends that
+        /// checkpoint.
         since: Positions,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output GetOutput {
         workspace_id: WorkspaceId,
         execution_id: ExecutionId,
-        /// As `controlPlane.evidence.checkpoint` answers it, with a line that says of `entries` that
-        /// they are all.
+        /// The checkpoint in the format of `controlPlane.evidence.checkpoint`, with an additional line attesting
+        /// that `entries` is complete.
         checkpoint: String,
         verifier: String,
-        /// Skills and policies first, then the execution; each stream in its order.
+        /// The events: skills and policies first, then the execution. Each stream's events are in log order.
         entries: Vec<Proved>,
     }, optional {
-        /// As `controlPlane.evidence.checkpoint` answers it.
+        /// Consistency proofs, as returned by `controlPlane.evidence.checkpoint`.
         consistency: BTreeMap<String, Vec<Digest>>,
         position: Positions,
     }
 
-    /// One event as it is stored.
+    /// A stored event with its inclusion proof.
     output Proved {
         stream: String,
         sequence: u64,
         subject: String,
-        /// Names and values.
+        /// The headers, as name-value pairs.
         headers: Vec<(String, String)>,
-        /// In base64.
+        /// The base64-encoded payload.
         #[schemars(extend("x-pii" = true))]
         payload: String,
-        /// The inclusion proof of RFC 6962, of the leaf `sequence - 1`.
+        /// The RFC 6962 inclusion proof for leaf `sequence - 1`.
         proof: Vec<Digest>,
     }, optional {
-        /// By the broker's clock, which nothing proves.
+        /// The time the event was stored, according to the broker's clock. It is not covered by any proof.
         stored_at: Timestamp,
     }
 }

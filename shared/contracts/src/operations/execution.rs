@@ -1,6 +1,6 @@
 //! `controlPlane.execution.*`
 //!
-//! * [`record`]: an execution and its steps, as readers see them
+//! * [`record`]: an execution and its steps, as returned by queries
 
 mod record;
 
@@ -37,12 +37,12 @@ pub use record::{
 };
 
 message! {
-    /// `controlPlane.execution.start`: a verified plan begins to run. Twice is the same run.
+    /// `controlPlane.execution.start`: Starts running a verified plan. Repeating the request returns the same run.
     input StartInput {
         execution_id: ExecutionId,
         plan_id: PlanId,
     }, optional {
-        /// May tighten what the intent asked for, never loosen it.
+        /// The execution mode. It can be stricter than the intent's mode, but never less strict.
         mode: Mode,
     }
 
@@ -55,19 +55,19 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.approve`: one vote for a blocked step.
+    /// `controlPlane.execution.approve`: Casts a vote to approve a blocked step.
     input ApproveInput {
         execution_id: ExecutionId,
         step_id: StepId,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The approver. Specifying anyone other than the caller requires the `act-as` grant.
         approved_by: PrincipalId,
     }, optional {
         note: String,
-        /// The plan the voter saw; required where the risk tier is `high`.
+        /// The hash of the plan that the approver reviewed. Required if the risk tier is `high`.
         plan_hash: Digest,
-        /// The inputs the voter saw.
+        /// The digest of the inputs that the approver reviewed.
         inputs_digest: Digest,
-        /// The block the vote is for; the open one where it is absent.
+        /// The round of voting that the vote applies to. Defaults to the open round.
         block_id: BlockId,
     }
 
@@ -82,17 +82,17 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.reject`: one vote against a blocked step, which ends the run.
+    /// `controlPlane.execution.reject`: Casts a vote to reject a blocked step, which ends the run.
     input RejectInput {
         execution_id: ExecutionId,
         step_id: StepId,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The approver. Specifying anyone other than the caller requires the `act-as` grant.
         rejected_by: PrincipalId,
         reason: String,
     }, optional {
         plan_hash: Digest,
         inputs_digest: Digest,
-        /// The block the vote is for; the open one where it is absent.
+        /// The round of voting that the vote applies to. Defaults to the open round.
         block_id: BlockId,
     }
 
@@ -107,10 +107,11 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.cancel`: starts nothing more; what is in flight still ends.
+    /// `controlPlane.execution.cancel`: Cancels an execution. No new steps start, and steps in flight are allowed
+    /// to finish.
     input CancelInput {
         execution_id: ExecutionId,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         cancelled_by: PrincipalId,
     }, optional {
         reason: String,
@@ -124,11 +125,11 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.pause`: nothing new is started; what is under way ends, and votes
-    /// count.
+    /// `controlPlane.execution.pause`: Pauses a run. No new steps start, steps in flight are allowed to finish, and
+    /// votes are still accepted.
     input PauseInput {
         run_id: RunId,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         paused_by: PrincipalId,
     }, optional {
         reason: String,
@@ -143,10 +144,10 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.resume`: a paused run goes on.
+    /// `controlPlane.execution.resume`: Resumes a paused run.
     input ResumeInput {
         run_id: RunId,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         resumed_by: PrincipalId,
     }, optional {
     }
@@ -160,31 +161,32 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.retry`: a failed run goes on from what it had not done, as the next
-    /// run. What was completed is not done again.
+    /// `controlPlane.execution.retry`: Starts a new run that continues from where a failed run stopped. Completed
+    /// steps are not repeated.
     input RetryInput {
         /// The run that failed.
         run_id: RunId,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         retried_by: PrincipalId,
     }, optional {
         reason: String,
-        /// The steps that may have been done already, and are to be done again all the same: each
-        /// that `MAY_HAVE_BEEN_DONE` names. People are asked anew for those that needed a vote.
+        /// The steps to run again even though they may already have taken effect. List every step reported in the
+        /// `MAY_HAVE_BEEN_DONE` error. Steps that required approval must be approved again.
         confirm: Vec<StepId>,
-        /// Does this step again although it was done, and all that was done after it. Those that change
-        /// something have to stand in `confirm`.
+        /// A completed step to run again, together with all steps that completed after it. Any of these steps that
+        /// have side effects must be listed in `confirm`.
         from: StepId,
-        /// Other inputs for steps that are still to be done, by step; all inputs of each.
+        /// Replacement inputs for steps that have yet to run, keyed by step ID. Provide the complete inputs for
+        /// each step.
         #[schemars(extend("x-pii" = true))]
         inputs: BTreeMap<StepId, Map<String, Value>>,
     }
 
     output RetryOutput {
-        /// The run that follows it.
+        /// The new run.
         run_id: RunId,
         status: Status,
-        /// What is done again.
+        /// The phase that is retried.
         phase: Stage,
         retried_at: Timestamp,
     }, optional {
@@ -192,20 +194,20 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.correct`: who may vote on a step gives it other inputs. Policy judges them,
-    /// and people vote on them anew. Not in the reference contract.
+    /// `controlPlane.execution.correct`: Replaces the inputs of a step. The caller must be eligible to vote on it.
+    /// Policy evaluates the new inputs, and voting starts again. Not in the reference contract.
     input CorrectInput {
         execution_id: ExecutionId,
         step_id: StepId,
-        /// All inputs of the step, with secrets as references.
+        /// The complete inputs of the step, with secrets as references.
         #[schemars(extend("x-pii" = true))]
         inputs: Map<String, Value>,
-        /// Why, for whoever asked for it.
+        /// The reason for the correction, shown to the requester.
         #[schemars(length(min = 1))]
         reason: String,
     }, optional {
         block_id: BlockId,
-        /// Of the inputs that the caller looked at.
+        /// The digest of the inputs that the caller reviewed.
         inputs_digest: Digest,
     }
 
@@ -218,14 +220,14 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.signal`: something happened outside that a step of `core.signal` waits
-    /// for. It counts also if it comes before the step, and the first message under a name counts. Not
-    /// in the reference contract.
+    /// `controlPlane.execution.signal`: Sends an external signal that a `core.signal` step waits for. The signal
+    /// may arrive before the step starts. Only the first signal with a given name is used. Not in the reference
+    /// contract.
     input SignalInput {
         execution_id: ExecutionId,
         name: SignalName,
     }, optional {
-        /// What is to be known about it, at most 64 KiB. The step brings it as `data`.
+        /// The signal's payload, up to 64 KiB. The step returns it as `data`.
         data: Value,
     }
 
@@ -238,8 +240,8 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.comment`: says more about what was asked for, to whoever decides on it.
-    /// Not in the reference contract.
+    /// `controlPlane.execution.comment`: Adds a comment that gives approvers more context about the request. Not in
+    /// the reference contract.
     input CommentInput {
         execution_id: ExecutionId,
         #[schemars(length(min = 1, max = 2000), extend("x-pii" = true))]
@@ -253,9 +255,9 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.caller.report`: the requester reports that it disconnected, waits again,
-    /// or has collected the result. A report that does not apply to the execution's status has no effect.
-    /// Not in the reference contract.
+    /// `controlPlane.execution.caller.report`: Reports that the requester has disconnected, is waiting again, or
+    /// has collected the result. A report that does not apply to the execution's status has no effect. Not in the
+    /// reference contract.
     input CallerReportInput {
         execution_id: ExecutionId,
         state: CallerState,
@@ -268,25 +270,26 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.resolve`: a person says what became of a step whose run failed. The
-    /// execution goes on as after `controlPlane.execution.retry`, once this is said of every step that
-    /// must not be repeated unasked. Not in the reference contract.
+    /// `controlPlane.execution.resolve`: Records the actual outcome of a step whose run failed. Once every step
+    /// that is unsafe to repeat automatically is resolved, the execution resumes as it does after
+    /// `controlPlane.execution.retry`. Not in the reference contract.
     input ResolveInput {
         execution_id: ExecutionId,
         step_id: StepId,
         resolution: Resolution,
-        /// How the person knows. It is kept with the history.
+        /// How the outcome was determined. This is stored in the execution's history.
         #[schemars(length(min = 1))]
         reason: String,
     }, optional {
-        /// With `done` only: what the step would have brought, as the output schema of its action has it;
-        /// an empty object where it is absent.
+        /// The step's output, which must match the action's output schema. Allowed only with `done`. Defaults to an
+        /// empty object.
         output: Value,
-        /// The run that failed, as the caller saw it; the last one where it is absent.
+        /// The failed run that the caller reviewed. Defaults to the latest run.
         run_id: RunId,
-        /// With `false`, the outcome is only recorded, and the failed execution stays stopped. Default: `true`.
+        /// Whether to resume the execution. If `false`, the outcome is only recorded and the execution stays
+        /// stopped. Defaults to `true`.
         resume: bool,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         resolved_by: PrincipalId,
     }
 
@@ -297,19 +300,20 @@ message! {
         status: Status,
         resolved_at: Timestamp,
     }, optional {
-        /// Who said it first.
+        /// The principal that first recorded this resolution.
         resolved_by: PrincipalId,
-        /// The run that goes on; absent while something else has to be resolved before.
+        /// The resumed run. Omitted while other steps still need to be resolved.
         run_id: RunId,
-        /// The steps that may have been done too, and have to be resolved before it goes on.
+        /// Other steps with an unknown outcome that must be resolved before the execution resumes.
         unresolved: Vec<StepId>,
         position: Positions,
     }
 
-    /// `controlPlane.execution.abort`: as `controlPlane.execution.cancel`, by the run.
+    /// `controlPlane.execution.abort`: Cancels an execution by run ID. Otherwise identical to
+    /// `controlPlane.execution.cancel`.
     input AbortInput {
         run_id: RunId,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         aborted_by: PrincipalId,
     }, optional {
         reason: String,
@@ -324,11 +328,11 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.shutdown`: as `controlPlane.execution.abort`. There is one way to
-    /// end a run early: nothing new is started, and what is in flight ends.
+    /// `controlPlane.execution.shutdown`: Identical to `controlPlane.execution.abort`. Every way of ending a run
+    /// early behaves the same: no new steps start, and steps in flight are allowed to finish.
     input ShutdownInput {
         run_id: RunId,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         shutdown_by: PrincipalId,
     }, optional {
         reason: String,
@@ -343,96 +347,97 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.execution.get`
+    /// `controlPlane.execution.get`: Returns an execution and its steps.
     input GetInput {
         execution_id: ExecutionId,
     }, optional {
-        /// Asks for the inputs and the output of each step too. Needs the grants `trace.read` and
-        /// `trace.payloads` as well, but for what the caller asked for.
+        /// Whether to include each step's inputs and output. Also requires the `trace.read` and `trace.payloads`
+        /// grants, unless the caller is the requester.
         include_payloads: bool,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output GetOutput {
         execution: ExecutionRecord,
     }, optional {
-        /// The values of each step, where `includePayloads` asks for them.
+        /// The inputs and output of each step. Present if `includePayloads` is set.
         values: Vec<StepValues>,
-        /// What it waits for and what would move it, in words: at least one sentence, the most urgent first.
+        /// A human-readable explanation of what the execution is waiting for and how to unblock it. Contains at
+        /// least one sentence, most urgent first.
         explanation: Vec<Explained>,
         position: Positions,
     }
 
-    /// `controlPlane.execution.list`: the newest first, unless `sort` says otherwise. What is listed
-    /// fits every filter that is given, and one of the values of each.
+    /// `controlPlane.execution.list`: Lists executions, newest first unless `sort` is specified. An execution must
+    /// match all specified filters. A filter with several values matches any of them.
     input ListInput {
     }, optional {
-        /// Must be the workspace of the credential.
+        /// The workspace. It must match the workspace of the caller's credential.
         workspace_id: WorkspaceId,
         status: Status,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// How many to leave out; not together with `cursor`.
+        /// The number of items to skip. Cannot be combined with `cursor`.
         #[schemars(extend("maximum" = u32::MAX))]
         offset: u32,
-        /// The `nextCursor` of the answer before, with the same filters. What comes in between
-        /// is neither shown twice nor moves anything out of sight, as it does with `offset`.
+        /// The `nextCursor` from the previous response. Use the same filters. Unlike with `offset`, executions
+        /// created between requests do not cause items to be repeated or skipped.
         cursor: String,
-        /// Besides `status`: those that stand in any way that is named.
+        /// Filters by any of these statuses, in addition to `status`.
         statuses: Several<Status>,
         verdict: Several<Verdict>,
         risk_tier: Several<RiskTier>,
-        /// A skill that a step of the plan uses.
+        /// Filters by a skill that the plan uses.
         skill_key: SkillKey,
-        /// Who asked for it.
+        /// Filters by requester.
         actor_id: PrincipalId,
-        /// The channel that the intent named.
+        /// Filters by the intent's channel.
         channel_key: String,
-        /// The schedule that submitted it.
+        /// Filters by the schedule that submitted the execution.
         schedule_id: ScheduleId,
         waiting_for: Several<WaitingFor>,
-        /// How they are driven: `observe` for those that were judged and never run.
+        /// Filters by execution mode. Use `observe` for executions that were evaluated but not run.
         mode: Several<Mode>,
-        /// Words of the intent's text, in any case: 1 to 200 characters.
+        /// Text to search for in the intent's text. Case-insensitive, 1 to 200 characters.
         #[schemars(extend("minLength" = 1, "maxLength" = SEARCH_CHARS_MAX))]
         text: String,
-        /// Created at or after this instant.
+        /// Returns only executions created at or after this time.
         created_from: Timestamp,
-        /// Created before this instant.
+        /// Returns only executions created before this time.
         created_to: Timestamp,
-        /// Last changed at or after this instant.
+        /// Returns only executions last updated at or after this time.
         updated_from: Timestamp,
-        /// Last changed before this instant.
+        /// Returns only executions last updated before this time.
         updated_to: Timestamp,
-        /// Executions by their ids, as far as they fit the other filters.
+        /// Filters by execution ID. The other filters still apply.
         execution_id: Several<ExecutionId>,
-        /// The reason why executions failed or were refused, as `errorCode` says it.
+        /// Filters by the `errorCode` of failed or rejected executions.
         error_code: Several<String>,
-        /// The instant that orders the list, the last first. With `updatedAt`, an execution that changes
-        /// while one reads on moves to the front, and may be seen twice.
+        /// The timestamp to sort by, newest first. With `updatedAt`, an execution that changes during pagination
+        /// moves to the front and may be returned twice.
         sort: Sort,
-        /// Asks for `counts` too.
+        /// Whether to include `counts` in the response.
         count_by_status: bool,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output ListOutput {
         items: Vec<ExecutionSummary>,
-        /// How many there are, whatever the limit.
+        /// The total number of matching items, regardless of `limit`.
         total: u64,
     }, optional {
-        /// For what follows; absent where nothing does.
+        /// The cursor for the next page. Omitted on the last page.
         next_cursor: String,
-        /// The number of executions of each status, whatever `status` and `statuses` leave out.
-        /// Present if `countByStatus` asks for it.
+        /// The number of executions in each status, ignoring the `status` and `statuses` filters. Present if
+        /// `countByStatus` is set.
         counts: BTreeMap<Status, u64>,
         position: Positions,
     }
 }
 
-/// The order of a list of executions.
+/// The sort order of a list of executions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum Sort {

@@ -1,4 +1,4 @@
-//! The explanation of an execution in words: what it waits for, and what would move it.
+//! Human-readable explanations of what an execution is waiting for and how to unblock it.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,25 +9,24 @@ use crate::{
 };
 
 message! {
-    /// One sentence about how an execution stands.
+    /// A one-sentence explanation of an execution's state.
     output Explained {
         kind: Standing,
-        /// One sentence, with names between backticks and the instants of `since` and `until` as they stand
-        /// there.
+        /// The sentence. Names are enclosed in backticks, and timestamps appear exactly as in `since` and `until`.
         text: String,
-        /// The operations that a person may ask for now to move it.
+        /// The operations that a user can call now to advance the execution.
         operations: Vec<String>,
     }, optional {
-        /// The step that it is about.
+        /// The step that the explanation refers to.
         step_id: StepId,
         since: Timestamp,
-        /// The instant when the wait ends by itself.
+        /// The time at which the wait ends automatically.
         until: Timestamp,
-        /// What would move it, in one sentence.
+        /// One sentence that describes how to advance the execution.
         next: String,
     }
 
-    /// A pause that has not been lifted.
+    /// An active pause.
     output Pause {
         by: PrincipalId,
         at: Timestamp,
@@ -36,7 +35,7 @@ message! {
     }
 }
 
-/// How an execution stands. The first ones need somebody most.
+/// The state that an explanation describes. The values that most need attention are listed first.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -46,30 +45,30 @@ pub enum Standing {
     Failed,
     Rejected,
     Completed,
-    /// It was judged, and nothing of it ran.
+    /// The plan was evaluated, but no steps were run.
     Observed,
     Stopping,
-    /// A step may have been done, and nobody knows.
+    /// A step has an unknown outcome.
     InDoubt,
     Paused,
-    /// A hold covers it.
+    /// A hold covers the execution.
     Held,
-    /// Votes are awaited.
+    /// The execution is waiting for approval.
     Approval,
-    /// A draft of an outside planner is awaited.
+    /// The execution is waiting for a draft from an external planner.
     Draft,
-    /// A start by hand is awaited.
+    /// The execution is waiting for a manual start.
     Start,
-    /// No worker serves the skill of a step.
+    /// No worker is connected for a step's skill.
     Worker,
-    /// Whoever accepted a step has to report its end.
+    /// The execution is waiting for the result of an asynchronous step.
     Completion,
-    /// A step is tried again later.
+    /// A step will be retried later.
     Retry,
-    /// A step only lets time pass.
+    /// A step is in a timed wait.
     Time,
-    /// A person said what became of a step.
+    /// An operator recorded the outcome of a step.
     Resolved,
-    /// The services or a worker have the next move.
+    /// The services or a worker are processing the execution.
     Working,
 }

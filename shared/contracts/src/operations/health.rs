@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 use crate::position::Positions;
 
 message! {
-    /// `controlPlane.health.get`: the services, and how far behind each is. It tells what the log and the
-    /// broker know, and asks no service. Not in the reference contract.
+    /// `controlPlane.health.get`: Returns the status and lag of each service. The data comes from the log and the
+    /// broker; the services themselves are not queried. Not in the reference contract.
     input GetInput {
     }, optional {
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
@@ -23,20 +23,20 @@ message! {
     }
 
     output ServiceHealth {
-        /// Such as `executor`.
+        /// The service name, such as `executor`.
         service: String,
         state: ServiceState,
     }, optional {
-        /// Connections of its processes to the broker. Each process has one or two.
+        /// The number of broker connections from the service's processes. Each process has one or two.
         connections: u64,
-        /// Messages that no process has received yet.
+        /// The number of messages that no process has received yet.
         waiting: u64,
-        /// Messages that were received and are not finished.
+        /// The number of messages that have been received but not yet fully processed.
         under_way: u64,
-        /// Events of the log that it has not read yet.
+        /// The number of events in the log that the service has not read yet.
         behind: u64,
-        /// The reasons why it is not ready, by topic, as `/readyz` has them. Empty if it is ready. Known only
-        /// of the process that answers.
+        /// The reasons the service is not ready, by topic, as reported by `/readyz`. Empty if it is ready.
+        /// Available only for the process that handles this request.
         reasons: BTreeMap<String, String>,
     }
 }
@@ -45,8 +45,8 @@ message! {
 #[serde(rename_all = "snake_case")]
 pub enum ServiceState {
     Running,
-    /// No process of it is connected.
+    /// None of the service's processes is connected.
     Away,
-    /// The broker does not tell.
+    /// The broker does not report the service's status.
     Unknown,
 }

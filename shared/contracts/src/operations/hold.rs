@@ -7,32 +7,33 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.hold.place`: nothing new begins of what the hold covers, until it is lifted. A
-    /// hold that is placed already stays as it is. Not in the reference contract.
+    /// `controlPlane.hold.place`: Places a hold. No new work starts within its scope until it is lifted. If the
+    /// hold already exists, it is left unchanged. Not in the reference contract.
     input PlaceInput {
-        /// What it covers: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
+        /// The scope of the hold: `all`, `skill:<key>`, `publisher:<id>` or `actor:<id>`.
         scope: HoldScope,
     }, optional {
-        /// Shown to everyone whose executions wait.
+        /// The reason for the hold, shown to everyone whose executions are held.
         #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
         reason: String,
     }
 
     output PlaceOutput {
         hold: Hold,
-        /// False if the hold was placed before.
+        /// Whether this request placed the hold. False if it already existed.
         placed: bool,
     }, optional {
         position: Positions,
     }
 
-    /// `controlPlane.hold.lift`: what waited for the hold goes on. Not in the reference contract.
+    /// `controlPlane.hold.lift`: Lifts a hold and resumes the executions that it blocked. Not in the reference
+    /// contract.
     input LiftInput {
         scope: HoldScope,
     }, optional {
         #[schemars(extend("maxLength" = REASON_CHARS_MAX))]
         reason: String,
-        /// How many of the executions that wait go on each second: 1,000 if it is absent.
+        /// The number of held executions to resume per second. Defaults to 1,000.
         #[schemars(extend("minimum" = 1, "maximum" = PER_SECOND_MAX))]
         per_second: u32,
     }
@@ -44,7 +45,7 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.hold.list`: the holds that are placed now. Not in the reference contract.
+    /// `controlPlane.hold.list`: Lists the active holds. Not in the reference contract.
     input ListInput {
     }
 

@@ -11,31 +11,31 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.incident.list`: the faults that somebody has to look at, the newest first. Not in the
-    /// reference contract.
+    /// `controlPlane.incident.list`: Lists incidents, newest first. An incident is a failure that requires an
+    /// operator's attention. Not in the reference contract.
     input ListInput {
     }, optional {
         status: IncidentStatus,
-        /// Only those about this execution.
+        /// Filters by the affected execution.
         execution_id: ExecutionId,
-        /// Such as `POISON_MESSAGE`.
+        /// Filters by incident code, such as `POISON_MESSAGE`.
         code: Several<String>,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// The `nextCursor` of the answer before, with the same filters.
+        /// The `nextCursor` from the previous response. Use the same filters.
         cursor: String,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output ListOutput {
         items: Vec<IncidentSummary>,
-        /// How many there are, whatever the limit.
+        /// The total number of matching items, regardless of `limit`.
         total: u64,
-        /// How many of them are open, whatever `status` asks for.
+        /// The number of matching incidents that are open, ignoring the `status` filter.
         open: u64,
     }, optional {
-        /// For what follows; absent where nothing does.
+        /// The cursor for the next page. Omitted on the last page.
         next_cursor: String,
         position: Positions,
     }
@@ -45,32 +45,32 @@ message! {
         status: IncidentStatus,
         code: String,
         cause: String,
-        /// The aggregate or the message that it is about.
+        /// The affected aggregate or message.
         about: String,
-        /// The service that raised it.
+        /// The service that raised the incident.
         service: String,
         raised_at: Timestamp,
-        /// What to do about it, in words.
+        /// Human-readable guidance on how to resolve the incident.
         advice: String,
     }, optional {
-        /// The execution that it is about.
+        /// The affected execution.
         execution_id: ExecutionId,
         /// The event that could not be processed.
         event_id: EventId,
         resolved_at: Timestamp,
         resolved_by: PrincipalId,
-        /// The reason that was given for the end.
+        /// The reason given when the incident was resolved.
         reason: String,
     }
 
-    /// `controlPlane.incident.resolve`: says that the cause is removed. The services look at the execution
-    /// again, and raise another incident if it is not. Every open incident with the same code about the same
-    /// thing ends. Not in the reference contract.
+    /// `controlPlane.incident.resolve`: Marks an incident's cause as fixed. The services process the execution
+    /// again and raise a new incident if the problem persists. All open incidents with the same code and subject
+    /// are resolved too. Not in the reference contract.
     input ResolveInput {
         incident_id: IncidentId,
     }, optional {
         reason: String,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         resolved_by: PrincipalId,
     }
 

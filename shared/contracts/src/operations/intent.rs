@@ -13,30 +13,32 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.intent.submit`: an intent becomes an execution.
+    /// `controlPlane.intent.submit`: Submits an intent, which creates an execution.
     input SubmitInput {
-        /// Must be the workspace of the credential.
+        /// The workspace. It must match the workspace of the caller's credential.
         workspace_id: WorkspaceId,
-        /// At most 64 KiB in UTF-8.
+        /// The text of the intent, up to 64 KiB in UTF-8.
         #[schemars(extend("x-pii" = true, "maxLength" = TEXT_BYTES_MAX))]
         text: String,
     }, optional {
-        /// On whose behalf; anyone but the caller needs the grant `act-as`.
+        /// The principal on whose behalf the intent is submitted. Specifying anyone other than the caller requires
+        /// the `act-as` grant.
         actor_id: PrincipalId,
         channel_key: String,
-        /// `playbook` and `params` name a playbook of an installed skill.
+        /// Additional data. Set `playbook` and `params` to use a playbook of an installed skill.
         metadata: Map<String, Value>,
-        /// 32 lower-case hexadecimal digits; `traceparent` is preferred where both are given.
+        /// A trace ID of 32 lowercase hexadecimal digits. If `traceparent` is also specified, it takes precedence.
         trace_id: String,
-        /// A plan draft; without one, a playbook or an outside planner gives it.
+        /// A plan draft. If omitted, a playbook or an external planner provides the draft.
         draft: Map<String, Value>,
         start: Start,
         mode: Mode,
-        /// After this instant the execution ends with `DEADLINE_EXCEEDED`.
+        /// The deadline. After this time, the execution fails with `DEADLINE_EXCEEDED`.
         deadline_at: Timestamp,
-        /// Returns the execution of the caller's last identical request, instead of a new one, while that
-        /// execution is unfinished, or for 24 hours after its end while its result is not collected with
-        /// `execution.caller.report`. With a `draft`, `text` is not compared. Ignored if the request has an idempotency key.
+        /// Deduplicates identical requests. Instead of creating an execution, the operation returns the execution
+        /// of the caller's most recent identical request. This applies while that execution is unfinished, and for
+        /// 24 hours after it finishes unless its result was collected with `execution.caller.report`. If a `draft`
+        /// is specified, `text` is not compared. Ignored if the request has an idempotency key.
         join: Join,
     }
 
@@ -46,7 +48,7 @@ message! {
         status: Status,
         received_at: Timestamp,
     }, optional {
-        /// Set if `join` returned the execution of an earlier request.
+        /// Present if `join` returned the execution of an earlier request.
         joined: bool,
         position: Positions,
     }

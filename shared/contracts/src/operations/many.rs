@@ -1,4 +1,4 @@
-//! `controlPlane.execution.*.many`: the same request about many executions.
+//! `controlPlane.execution.*.many`: bulk operations on executions.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,55 +11,56 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.execution.cancel.many`, `.pause.many` and `.retry.many`: the same for each execution
-    /// as if it were asked for by itself. A run need not be named: the last one is meant.
+    /// `controlPlane.execution.cancel.many`, `.pause.many` and `.retry.many`: Applies the operation to each
+    /// execution as if it were requested individually. No run ID is needed, because the latest run is used.
     input ManyInput {
         execution_ids: Several<ExecutionId>,
     }, optional {
-        /// The reason, for the record of each.
+        /// The reason, recorded in each execution's history.
         reason: String,
-        /// The person who asks. Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         by: PrincipalId,
     }
 
-    /// `controlPlane.execution.resume.many`: each paused execution goes on.
+    /// `controlPlane.execution.resume.many`: Resumes each of the specified paused executions.
     input ResumeManyInput {
         execution_ids: Several<ExecutionId>,
     }, optional {
-        /// The person who asks. Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         by: PrincipalId,
     }
 
     output ManyOutput {
-        /// One for each execution that was named, in the order of their ids.
+        /// One outcome for each specified execution, ordered by execution ID.
         outcomes: Vec<Outcome>,
     }, optional {
         position: Positions,
     }
 
-    /// What became of the request about one execution.
+    /// The outcome of the request for one execution.
     output Outcome {
         execution_id: ExecutionId,
         result: OutcomeResult,
     }, optional {
-        /// The status after the request. Absent if it was not done.
+        /// The execution's status after the request. Omitted if the request was not applied.
         status: Status,
-        /// The run that the request was about; after a retry, the run that follows.
+        /// The run that the request applied to. For a retry, this is the new run.
         run_id: RunId,
-        /// The code with which the single operation would answer. Absent if it was done.
+        /// The error code that the individual operation would return. Omitted if the request was applied.
         code: String,
-        /// The reason, in words.
+        /// A human-readable description of the error.
         detail: String,
     }
 }
 
-/// Whether a request was carried out.
+/// Whether a request was applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OutcomeResult {
-    /// It was carried out, now or by the same request before.
+    /// The request was applied, either now or when it was previously sent.
     Done,
     Refused,
-    /// The log did not answer. The same request under the same key finds out.
+    /// The outcome is unknown because the log did not respond. Repeat the request with the same idempotency key to
+    /// determine it.
     Unknown,
 }

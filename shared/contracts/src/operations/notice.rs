@@ -8,8 +8,7 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.notice.set`: whom to tell of what, from now on. The rules before are replaced.
-    /// Not in the reference contract.
+    /// `controlPlane.notice.set`: Replaces all notification rules of the workspace. Not in the reference contract.
     input SetInput {
         #[schemars(extend("maxItems" = RULES_MAX))]
         rules: Vec<NoticeRule>,
@@ -18,19 +17,19 @@ message! {
     output SetOutput {
         rules: Vec<NoticeRule>,
     }, optional {
-        /// The destinations that the rules name; absent where no notifier has answered in time.
+        /// The status of the destinations that the rules reference. Omitted if no notifier responded in time.
         destinations: Vec<Destination>,
         position: Positions,
     }
 
-    /// `controlPlane.notice.list`: the rules, and how the destinations stand that they name. Not in
-    /// the reference contract.
+    /// `controlPlane.notice.list`: Lists the notification rules and the status of their destinations. Not in the
+    /// reference contract.
     input ListInput {
     }
 
     output ListOutput {
         rules: Vec<NoticeRule>,
-        /// Those that a notifier has reported.
+        /// The destinations whose status a notifier has reported.
         destinations: Vec<Destination>,
     }, optional {
         set_by: PrincipalId,
@@ -38,13 +37,14 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.notice.test`: one message to a destination, now. Not in the reference contract.
+    /// `controlPlane.notice.test`: Sends a test message to a destination immediately. Not in the reference
+    /// contract.
     input TestInput {
         destination: DestinationName,
     }
 
     output TestOutput {
-        /// The state is `ready` where the message was taken.
+        /// The destination. Its state is `ready` if it accepted the message.
         destination: Destination,
     }, optional {
         position: Positions,

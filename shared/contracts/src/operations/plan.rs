@@ -11,13 +11,13 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.plan.compile`: with a draft, offers it to an execution that awaits one;
-    /// without, waits for the plan and returns it.
+    /// `controlPlane.plan.compile`: Submits a draft to an execution that is waiting for one. Without a draft, it
+    /// waits for the plan and returns it.
     input CompileInput {
         execution_id: ExecutionId,
         intent_id: IntentId,
     }, optional {
-        /// The model that wrote the draft, for the record.
+        /// The model that wrote the draft, recorded for auditing.
         planner_model: String,
         draft: Map<String, Value>,
     }
@@ -26,18 +26,19 @@ message! {
         plan_id: PlanId,
         compiled_at: Timestamp,
         step_count: u32,
-        /// SHA-256 of the plan's canonical bytes.
+        /// The SHA-256 digest of the plan's canonical JSON.
         deterministic_hash: Digest,
     }, optional {
         position: Positions,
     }
 
-    /// `controlPlane.plan.verify`: the active policy judges the plan again, before it starts.
+    /// `controlPlane.plan.verify`: Re-evaluates a plan against the active policy before it starts.
     input VerifyInput {
         execution_id: ExecutionId,
         plan_id: PlanId,
     }, optional {
-        /// The bundle the caller expects; refused where it is not the active one.
+        /// The bundle that the caller expects to be active. The request is rejected if a different bundle is
+        /// active.
         policy_version: String,
     }
 
@@ -48,7 +49,7 @@ message! {
     }, optional {
         blocked_reasons: Vec<String>,
         risk_tier: RiskTier,
-        /// Absent where no policy is active, which blocks.
+        /// The hash of the active bundle. Omitted if no policy is active, in which case the plan is blocked.
         policy_version: Digest,
         plan_hash: Digest,
         position: Positions,

@@ -1,4 +1,4 @@
-//! An execution and its steps, as readers see them.
+//! An execution and its steps, as returned by queries.
 
 use std::collections::BTreeSet;
 
@@ -21,15 +21,15 @@ use crate::{
 };
 
 message! {
-    /// One execution as the fold of its events.
+    /// The current state of an execution, derived from its events.
     output ExecutionRecord {
         execution_id: ExecutionId,
         status: Status,
         created_at: Timestamp,
         updated_at: Timestamp,
     }, optional {
-        /// The steps whose effect may have happened, with nobody knowing: until one succeeds, or
-        /// it is reported what became of it.
+        /// The steps with an unknown outcome. A step is listed until an attempt succeeds or its outcome is
+        /// reported.
         may_have_been_done: Vec<StepId>,
         intent_id: IntentId,
         plan_id: PlanId,
@@ -39,46 +39,48 @@ message! {
         lane: LaneState,
         #[schemars(extend("x-pii" = true))]
         text: String,
-        /// Who asked for it.
+        /// The requester.
         actor: Actor,
         channel_key: String,
         start: Start,
         mode: Mode,
         deadline_at: Timestamp,
-        /// The schedule that submitted it.
+        /// The schedule that submitted the execution.
         schedule: Occurrence,
         /// The plan's deterministic hash.
         plan_hash: Digest,
         verdict: Verdict,
         policy_version: Digest,
-        /// In the order of their ids.
+        /// The steps, ordered by ID.
         steps: Vec<StepSummary>,
-        /// The steps that change something and that nothing undoes, in a plan that undoes others.
+        /// The steps that have side effects but no compensation, in a plan that compensates other steps.
         not_undone: Vec<StepId>,
-        /// Set if it failed and its rollback is incomplete: the compensation steps that a retry runs again.
+        /// The compensation steps that a retry runs again. Present if the execution failed and its rollback is
+        /// incomplete.
         unfinished_compensations: Vec<StepId>,
-        /// What it cannot go on without, where that is not its services' next move.
+        /// The external conditions that the execution is waiting for. Work pending in the control plane's own
+        /// services is not listed.
         waiting_for: Vec<WaitingFor>,
-        /// Set while its run is paused.
+        /// Present while the run is paused.
         paused: Pause,
-        /// The holds that its steps wait for.
+        /// The holds that are blocking the execution's steps.
         held: Vec<HeldSteps>,
-        /// What people said about it, the last fifty, oldest first.
+        /// The last 50 comments, oldest first.
         comments: Vec<Comment>,
-        /// When the requester disconnected, if it has not returned and the execution is unfinished.
+        /// The time the requester disconnected, if it has not reconnected and the execution is unfinished.
         caller_disconnected_at: Timestamp,
-        /// When the requester collected the result.
+        /// The time the requester collected the result.
         collected_at: Timestamp,
-        /// The instant when the wait for a draft or for a start by hand ends by itself.
+        /// The time at which the wait for a draft or a manual start times out.
         due_at: Timestamp,
-        /// The reason why it stops, while steps under way still end.
+        /// The reason the execution is stopping. Present while steps in flight finish.
         stopping: Failure,
-        /// Set if it failed: whether a retry may follow.
+        /// Whether the execution can be retried. Present if it failed.
         may_retry: bool,
         failure: Failure,
-        /// Why its plan was refused.
+        /// The reasons the plan was rejected.
         findings: Vec<Finding>,
-        /// How many events it is folded from.
+        /// The number of events that this record is derived from.
         version: u64,
     }
 
@@ -87,7 +89,7 @@ message! {
         status: Status,
         updated_at: Timestamp,
     }, optional {
-        /// Whether a step may have been done, with nobody knowing; `execution.get` says which.
+        /// Whether any step has an unknown outcome. Use `execution.get` to see which.
         may_have_been_done: bool,
         risk_tier: RiskTier,
         lane: LaneState,
@@ -100,13 +102,13 @@ message! {
         verdict: Verdict,
         channel_key: String,
         waiting_for: Vec<WaitingFor>,
-        /// How it is driven; in mode `observe` it was judged, and nothing of it ran.
+        /// The execution mode. In `observe` mode, the plan was evaluated but no steps were run.
         mode: Mode,
-        /// The schedule that submitted it.
+        /// The schedule that submitted the execution.
         schedule_id: ScheduleId,
     }
 
-    /// Part of the reference contract; this control plane has no lanes and never sets it.
+    /// Defined by the reference contract. This control plane has no lanes and never sets it.
     output LaneState {
     }, optional {
         lane_key: String,
@@ -123,73 +125,73 @@ message! {
         uses: Pin,
         action: ActionName,
         status: StepStatus,
-        /// Attempts made, takeovers included.
+        /// The number of attempts, including takeovers.
         attempts: u32,
     }, optional {
-        /// Set while its effect may have happened, and nobody knows.
+        /// Present while the step's outcome is unknown.
         may_have_been_done: Doubt,
         verdict: Verdict,
         tier: RiskTier,
-        /// Why the verdict is what it is.
+        /// The reasons for the verdict.
         reasons: Vec<String>,
         inputs_digest: Digest,
-        /// Set while the step waits for votes.
+        /// Present while the step is waiting for approval.
         approval: OpenApproval,
         next_attempt_at: Timestamp,
-        /// The last instant for the end of the attempt under way, or the end of a step that lets time pass.
+        /// The deadline of the current attempt, or the time at which a timed wait ends.
         due_at: Timestamp,
-        /// Of its last attempt that failed, also while it waits for the next one; `NO_WORKER` while
-        /// it waits for a worker. Where the run has stopped by the step, why it did.
+        /// The error code of the last failed attempt, also while a retry is pending. It is `NO_WORKER` while the
+        /// step waits for a worker. If this step stopped the run, the code gives the reason.
         error_code: String,
         error_message: String,
-        /// The place in the plan, from 0: each step comes after those that it waits for.
+        /// The step's position in the plan, starting at 0. Each step comes after the steps it depends on.
         order: u32,
-        /// The steps that have to be completed before it begins.
+        /// The steps that must complete before this one starts.
         needs: Vec<StepId>,
-        /// The steps that have to be over before it begins, completed or skipped.
+        /// The steps that must either complete or be skipped before this one starts.
         after: Vec<StepId>,
-        /// Its condition. If that is false, the step is skipped.
+        /// The step's condition. If it is false, the step is skipped.
         when: String,
-        /// The step that this one undoes, if the run fails or is cancelled after that was done.
+        /// The step that this one compensates for, if the run fails or is canceled after that step was performed.
         undoes: StepId,
-        /// Set if its condition was false, or a step that it needs was skipped: which of both.
+        /// The reason the step was skipped. Present if its condition was false or a step that it needs was skipped.
         skipped_because: String,
-        /// The time since which the step waits for votes, or last did. This member and the next ones
-        /// describe the run under way, or an earlier run that completed the step.
+        /// The time the step most recently started waiting for approval. This field, `startedAt`, `endedAt` and
+        /// `votes` describe the current run, or the earlier run that completed the step.
         blocked_at: Timestamp,
-        /// The time when the first attempt began.
+        /// The time the first attempt started.
         started_at: Timestamp,
-        /// The time when the step was completed or skipped, or failed for good.
+        /// The time the step completed, was skipped, or failed permanently.
         ended_at: Timestamp,
-        /// The votes that it was given when it was last blocked, also after the decision.
+        /// The votes cast when the step was last blocked. They remain available after the decision.
         votes: Vec<CastVote>,
-        /// Whether a person may say with `execution.resolve` what became of it.
+        /// Whether the step's outcome can be recorded with `execution.resolve`.
         may_resolve: bool,
-        /// What a person last said of it.
+        /// The most recent resolution that an operator recorded for the step.
         resolved: Resolved,
-        /// Set if a person gave it other inputs than the plan.
+        /// Present if a user replaced the inputs specified in the plan.
         corrected: Corrected,
-        /// Set if the step completed with an output that deviates from the action's output schema:
-        /// the number of deviations. `includePayloads` lists them.
+        /// The number of differences between the completed step's output and the action's output schema. Omitted if
+        /// there are none. Use `includePayloads` to list them.
         output_deviations: u32,
-        /// Set while the step waits for a tool that is unreachable or limits the rate of calls.
+        /// Present while the step is waiting for a tool that is unreachable or rate-limited.
         awaits_tool: bool,
-        /// Set if the step is a completed read, which leaves no effect behind.
+        /// Present if the step is a completed read, which has no side effects.
         completed_read: bool,
-        /// Set while the step waits for a signal: its name.
+        /// The name of the signal that the step is waiting for, if any.
         awaited_signal: SignalName,
         /// The effects that the step completed before `execution.retry` ran it again, oldest first.
         earlier_effects: Vec<crate::operations::approval::EarlierEffect>,
     }
 
-    /// Who gave a step other inputs, and why.
+    /// A record of who corrected a step's inputs, and why.
     output Corrected {
         by: PrincipalId,
         at: Timestamp,
         reason: String,
     }
 
-    /// What somebody said about an execution.
+    /// A comment on an execution.
     output Comment {
         by: PrincipalId,
         at: Timestamp,
@@ -197,49 +199,49 @@ message! {
         text: String,
     }
 
-    /// What a person said of a step that failed or may have been done.
+    /// An operator's resolution of a step that failed or had an unknown outcome.
     output Resolved {
         resolution: Resolution,
         by: PrincipalId,
         at: Timestamp,
         reason: String,
-        /// The run that had failed.
+        /// The run that failed.
         run_id: RunId,
     }
 
     /// A vote for or against a step.
     output CastVote {
-        /// The person who voted, also where somebody else acted under that name.
+        /// The approver in whose name the vote was cast, even if another principal acted on their behalf.
         by: PrincipalId,
         approves: bool,
         at: Timestamp,
     }
 
-    /// Attempts of a step that may have been done.
+    /// The attempts of a step that have an unknown outcome.
     output Doubt {
-        /// Each that got no answer, or none that says so.
+        /// The attempts that received no response, or a response that left the outcome unknown.
         attempts: Vec<u32>,
-        /// Since the first of them ended.
+        /// The time the first of these attempts ended.
         since: Timestamp,
-        /// The doubt, and what to do about it, in words.
+        /// A human-readable description of the problem and how to resolve it.
         message: String,
     }
 
-    /// What a voter has to know, and to name in the vote.
+    /// A pending approval, including the values that an approver specifies in a vote.
     output OpenApproval {
         block_id: BlockId,
         plan_hash: Digest,
         inputs_digest: Digest,
-        /// How many different people must approve.
+        /// The number of distinct approvers required.
         quorum: u32,
         eligible: BTreeSet<Eligible>,
-        /// Whether a vote must name the plan's hash.
+        /// Whether a vote must include the plan's hash.
         plan_hash_required: bool,
         votes: Vec<Vote>,
         expires_at: Timestamp,
         reason: String,
     }, optional {
-        /// Further voters, each for a part of the time.
+        /// Additional approvers, each eligible for a limited period.
         deputies: Vec<DeputyPeriod>,
         /// The principals who cannot approve because they wrote or changed the inputs. The requester is not listed.
         excluded: BTreeSet<PrincipalId>,
@@ -250,9 +252,9 @@ message! {
         approved_at: Timestamp,
     }
 
-    /// How an execution ended that did not complete.
+    /// The reason an execution did not complete.
     output Failure {
-        /// Of `execution.failed`, or the cause of a refused plan.
+        /// The error code from `execution.failed`, or the cause of the plan's rejection.
         code: String,
     }, optional {
         message: String,
@@ -260,29 +262,29 @@ message! {
     }
 }
 
-/// What an execution waits for from outside its services.
+/// An external condition that an execution is waiting for.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum WaitingFor {
-    /// An outside planner's draft.
+    /// A draft from an external planner.
     Draft,
-    /// A start by hand.
+    /// A manual start.
     Start,
-    /// Votes.
+    /// Approval of a step.
     Approval,
-    /// That a pause is lifted.
+    /// A request to resume the paused run.
     Resume,
     /// The time of a step's next attempt.
     Retry,
-    /// That whoever accepted a step completes it.
+    /// The result of an asynchronous step.
     Completion,
-    /// That the time of a step that only waits has passed.
+    /// The end of a timed wait.
     Time,
-    /// That a hold is lifted.
+    /// The lifting of a hold.
     Hold,
-    /// A message from outside.
+    /// An external signal.
     Signal,
 }
 
@@ -314,27 +316,28 @@ impl WaitingFor {
     }
 }
 
-/// How a step stands.
+/// The status of a step.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum StepStatus {
     Pending,
-    /// Asked for a verdict on what is now known.
+    /// The step is waiting to be re-evaluated against current information.
     Proposed,
-    /// May start as soon as what it needs is completed.
+    /// The step can start as soon as its dependencies have completed.
     Permitted,
-    /// Waits for votes.
+    /// The step is waiting for approval.
     Blocked,
     Started,
     RetryWait,
-    /// Accepted by its skill, to be completed later.
+    /// The skill accepted the step and will complete it asynchronously.
     Waiting,
     Completed,
     Failed,
-    /// Left out: `skippedBecause` says why. Without it, the run has stopped before the step began, or
-    /// there was nothing for it to undo. Then only a retry may still run it.
+    /// The step was skipped, and `skippedBecause` gives the reason. If that field is omitted, the run stopped
+    /// before the step started, or there was nothing to compensate. In that case, only a retry can still run the
+    /// step.
     Skipped,
     Compensated,
 }
