@@ -21,20 +21,20 @@ pub use self::{
     remote::{Auth, Basic, Remote},
 };
 
-/// What a bridge serves, and how it reaches the tools.
+/// The skills that a bridge serves and the connection settings for their tools.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct BridgeFile {
     pub skills: Vec<BridgedSkill>,
 }
 
-/// One version of a skill. Two versions may stand beside each other.
+/// One version of a skill. A file may contain several versions of the same skill.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct BridgedSkill {
     pub key: SkillKey,
     pub version: SkillVersion,
-    /// The name behind `nats:` in the manifest's `entryPoint`.
+    /// The name that follows `nats:` in the manifest's `entryPoint`.
     pub entry_point: String,
     pub tools: Tools,
 }
@@ -48,7 +48,7 @@ pub enum Tools {
     Http(HttpApi),
 }
 
-/// A bridge file that cannot be used.
+/// An error in a bridge file.
 #[derive(Debug, thiserror::Error)]
 pub enum Unusable {
     #[error(transparent)]
@@ -65,11 +65,11 @@ pub enum Unusable {
         "`{0}` is a private address: allow it with `--private`, or `\"private\": true` in the bridge file"
     )]
     Private(String),
-    #[error("the command of an MCP server is missing")]
+    #[error("the MCP server has no command")]
     NoCommand,
-    #[error("`{0}@{1}` stands twice in the bridge files")]
+    #[error("`{0}@{1}` is defined more than once in the bridge files")]
     Twice(SkillKey, SkillVersion),
-    #[error("`{0}` is no method of HTTP")]
+    #[error("invalid HTTP method `{0}`")]
     Method(String),
     #[error(transparent)]
     Client(#[from] outbound::SetupError),
@@ -80,8 +80,7 @@ impl BridgeFile {
         schemars::schema_for!(Self).to_value()
     }
 
-    /// Makes the paths of secrets independent of the current directory: they are below `directory`,
-    /// which has the bridge file.
+    /// Resolves the relative paths of secrets against `directory`, which contains the bridge file.
     pub fn placed_in(&mut self, directory: &Path) {
         for skill in &mut self.skills {
             match &mut skill.tools {

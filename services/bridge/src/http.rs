@@ -1,10 +1,10 @@
-//! The operations of an HTTP API, as actions.
+//! Serves the operations of an HTTP API as actions.
 //!
 //! * `request`: builds a request from the inputs of a call
 //! * `routes`: rejects a path that belongs to another operation
 //! * `response`: converts a response to an output
 //! * `outcome`: decides whether the operation took effect
-//! * [`import`]: the actions that an OpenAPI document describes
+//! * [`import`]: imports actions from an OpenAPI document
 
 pub mod import;
 mod media;
@@ -26,7 +26,7 @@ use crate::{
     remote::{Connection, Credentials},
 };
 
-/// The most redirects that one read follows.
+/// The maximum number of redirects that a read follows.
 const REDIRECTS_MAX: usize = 5;
 
 /// An HTTP API and the operations that the bridge serves.
@@ -62,8 +62,8 @@ impl Api {
         Ok(Self { operations, routes })
     }
 
-    /// Calls the operation of an action and reports the outcome within the given time. The bridge never
-    /// waits for the API: only the control plane knows whether a call was cancelled or held in the meantime.
+    /// Calls an action's operation and reports the outcome within the given time. The bridge never waits for an
+    /// unavailable API, because only the control plane knows whether a call was canceled or held in the meantime.
     pub async fn call(&self, call: &Call, within: Duration) -> Response {
         let failed = |code, message| Reply::Error(Failure::permanent(code, message)).into();
         let Some(operation) = self.operation(&call.action) else {
@@ -91,7 +91,7 @@ impl Api {
         }
     }
 
-    /// Returns whether an action's method has no effect by definition.
+    /// Returns whether an action's HTTP method is safe, that is, read-only by definition.
     pub fn is_read(&self, action: &str) -> bool {
         self.operation(action).is_some_and(|it| it.action.is_safe())
     }
@@ -102,8 +102,8 @@ impl Api {
 }
 
 impl Operation {
-    /// Sends a request, again if its credentials have expired, and follows the redirects of a read.
-    /// Returns an error if no response arrives.
+    /// Sends a request, resends it if its credentials have expired, and follows redirects for reads. Returns an
+    /// error if no response arrives.
     async fn attempt(&self, request: &Request, deadline: Instant) -> Result<Received, Unanswered> {
         let mut credentials = self.credentials(deadline).await?;
         let mut url = request.url().clone();
@@ -160,7 +160,7 @@ impl Operation {
             .map_err(|error| outcome::of_error(&error, self.connection.secrets()))
     }
 
-    /// The redirect to follow. Only reads follow one, and only within the server's origin, because
+    /// Returns the redirect to follow. Only reads follow redirects, and only within the server's origin, because
     /// the request carries credentials.
     fn redirect_target(&self, from: &Url, received: &Received) -> Option<Url> {
         let is_followed = self.action.response.is_some()

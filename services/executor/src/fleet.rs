@@ -1,5 +1,4 @@
-//! One driver for each execution that is awake. A wake-up goes to the driver of its execution, and
-//! starts one if there is none.
+//! One driver per active execution. A wake-up is routed to its execution's driver, which is started if necessary.
 
 use std::{
     collections::BTreeMap,
@@ -40,24 +39,24 @@ use crate::{
     turns::OthersTurns,
 };
 
-/// The number of executions that one process drives at once. Each keeps its fold and the inputs of
-/// its steps in memory, so this limits the memory too.
+/// The number of executions that one process drives concurrently. Each keeps its folded state and step inputs in
+/// memory, so this also bounds memory use.
 const DRIVERS_MAX: usize = 2048;
 
-/// The limit that includes executions woken by votes, cancels and timers. These are not held back
-/// by `DRIVERS_MAX`.
+/// The hard limit, which includes executions woken by votes, cancellations and timers. These are exempt from
+/// `DRIVERS_MAX`.
 const DRIVERS_MAX_AT_ALL: usize = 2 * DRIVERS_MAX;
 
-/// The number of wake-ups that can wait for one driver. Further ones are delivered again later.
+/// The number of wake-ups that can be queued for one driver. Additional ones are redelivered later.
 const WAKES_MAX: usize = 64;
 
-/// The delay before a wake-up is delivered again if there was no room for it.
+/// The redelivery delay for a wake-up that exceeded a capacity limit.
 const NO_ROOM_RETRY_AFTER: Duration = Duration::from_millis(250);
 
-/// A wake-up and the delivery that brought it.
+/// A wake-up and its delivery metadata.
 pub struct Woken {
     pub wake: Wake,
-    /// The number of deliveries so far, this one included.
+    /// The number of deliveries so far, including this one.
     pub delivered: u64,
     pub received: Instant,
     pub handle: Handle,
@@ -70,13 +69,13 @@ struct Awake {
     turns: OthersTurns,
 }
 
-/// The running drivers, by execution.
+/// The running drivers, keyed by execution.
 pub struct Fleet {
     host: Arc<Host>,
     drivers: Mutex<BTreeMap<AggregateId, Awake>>,
-    /// Notified when a driver has ended.
+    /// Notified when a driver exits.
     room: Notify,
-    /// Cancelled when this process was told to stop and its drivers have finished.
+    /// Canceled once shutdown has been requested and all drivers have finished.
     stopped: CancellationToken,
 }
 
@@ -129,9 +128,9 @@ async fn keep_alive(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
     }
 }
 
-/// Lets all drivers stop before the remaining deliveries are returned.
+/// Waits for all drivers to stop before the remaining deliveries are returned to the broker.
 async fn stop(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
-    /// The time for returning the held deliveries once the effects are finished.
+    /// The time allowed for returning the held deliveries after the effects have finished.
     const GRACE: Duration = Duration::from_secs(1);
     fleet.host.shutdown.cancelled().await;
     let _ = timeout(FINISH_WITHIN + GRACE, fleet.is_empty()).await;
@@ -139,7 +138,7 @@ async fn stop(fleet: Arc<Fleet>) -> Result<(), Unavailable> {
     Ok(())
 }
 
-/// Passes requests for turns on to the drivers of their executions.
+/// Forwards turn requests to the drivers of their executions.
 async fn hear(fleet: Arc<Fleet>, mut turns: Box<dyn Turns>) -> Result<(), Unavailable> {
     loop {
         let turn = tokio::select! {
@@ -161,7 +160,7 @@ async fn consume(
 ) -> Result<(), Unavailable> {
     let shutdown = fleet.host.shutdown.clone();
     loop {
-        // Only new work waits for room. All other messages concern executions that are already under way.
+        // Only new work waits for capacity. All other messages are for executions that are already running.
         let next = async {
             if matches!(purpose, Purpose::Drive | Purpose::Asked) {
                 fleet.has_room().await;
@@ -176,8 +175,8 @@ async fn consume(
         counted.delivered(&delivery);
         fleet.receive(delivery, purpose);
     }
-    // The drivers stop on the same signal, and some have to finish an effect first. The remaining
-    // deliveries are returned after that.
+    // The drivers stop on the same signal, but some must finish an effect first. The remaining deliveries are
+    // returned afterwards.
     fleet.stopped.cancelled().await;
     deliveries.stop().await
 }
@@ -195,7 +194,7 @@ impl Fleet {
 
     fn receive(self: &Arc<Self>, delivery: Delivery, purpose: Purpose) {
         if is_too_old(delivery.received, self.host.ack_wait) {
-            // The delivery waited here for so long that another process may have it.
+            // The delivery was buffered for so long that it may have been redelivered to another process.
             delivery.handle.release();
             return;
         }
@@ -230,7 +229,7 @@ impl Fleet {
         }
     }
 
-    /// Wakes the executions that waited for a hold, if the message says that it is lifted.
+    /// Wakes the executions that were waiting on a hold, if the message reports that it was lifted.
     fn lift(&self, delivery: Delivery) {
         let host = Arc::clone(&self.host);
         let span = logging::woken(&delivery.message);
@@ -241,7 +240,7 @@ impl Fleet {
         tokio::spawn(lifted.instrument(span));
     }
 
-    /// Settles a delivery in a task of its own, so that the consumer can go on.
+    /// Settles a delivery in a separate task, so that the consumer is not blocked.
     fn answer(&self, delivery: Delivery, outcome: Result<(), Trouble>) {
         let host = Arc::clone(&self.host);
         let span = logging::woken(&delivery.message);
@@ -249,7 +248,7 @@ impl Fleet {
         tokio::spawn(settled.instrument(span));
     }
 
-    /// Passes a wake-up to the driver of its execution, and starts the driver if there is none.
+    /// Passes a wake-up to its execution's driver, starting the driver if necessary.
     fn hand_over(self: &Arc<Self>, woken: Woken) -> Result<(), NoRoom> {
         let mut drivers = self.drivers();
         let aggregate = woken.wake.aggregate.clone();
@@ -281,8 +280,8 @@ impl Fleet {
         Ok(())
     }
 
-    /// Removes a driver, unless a wake-up has arrived for it in the meantime. The lock that
-    /// protects this check is also held while wake-ups are handed over.
+    /// Removes a driver unless a wake-up has arrived for it in the meantime. The check runs under the same lock
+    /// that wake-ups are routed under.
     pub fn leave(&self, aggregate: &AggregateId, wakes: &mpsc::Receiver<Woken>) -> bool {
         let mut drivers = self.drivers();
         if !wakes.is_empty() {
@@ -294,7 +293,7 @@ impl Fleet {
         true
     }
 
-    /// Removes a driver that has stopped, even if wake-ups are still waiting for it.
+    /// Removes a stopped driver, even if wake-ups are still queued for it.
     pub fn forget(&self, aggregate: &AggregateId) {
         self.drivers().remove(aggregate);
         self.room.notify_waiters();
@@ -303,7 +302,7 @@ impl Fleet {
     /// Waits until there are no drivers left.
     async fn is_empty(&self) {
         loop {
-            // Created before the check, so that no driver's end is missed.
+            // Created before the check, so that no driver exit is missed.
             let ended = self.room.notified();
             if self.drivers().is_empty() {
                 return;
@@ -320,8 +319,8 @@ impl Fleet {
         self.drivers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns `true` if the wake-up's workspace already uses its share: half of the executions
-    /// that one process drives.
+    /// Returns `true` if the wake-up's workspace has used its fair share: half of the executions that one process
+    /// can drive.
     fn is_over_share(&self, wake: &Wake) -> bool {
         let drivers = self.drivers();
         if drivers.len() < DRIVERS_MAX / 2 || drivers.contains_key(&wake.aggregate) {
@@ -332,7 +331,7 @@ impl Fleet {
             .keys()
             .filter(|id| id.workspace() == workspace)
             .count();
-        // If no other workspace is awake, this one waits for room as usual.
+        // If no other workspace is active, this one waits for capacity as usual.
         held >= DRIVERS_MAX / 2 && held < drivers.len()
     }
 }
@@ -341,6 +340,5 @@ fn is_put_off(delivery: &Delivery) -> bool {
     matches!(&*delivery.message, Message::Timer(timer) if timer.wake.is_some())
 }
 
-/// Too many wake-ups are waiting for a driver, or there are too many drivers. The message is
-/// delivered again later.
+/// The driver's queue is full, or there are too many drivers. The message is redelivered later.
 struct NoRoom;

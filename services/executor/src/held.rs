@@ -1,5 +1,5 @@
-//! The deliveries that a driver holds. They are kept alive while it works, acknowledged when the
-//! execution is at rest, and released when another process drives the execution instead.
+//! The deliveries that a driver holds. They are kept alive while it works, acknowledged when the execution is idle,
+//! and released when another process takes over the execution.
 
 use std::{
     collections::BTreeSet,
@@ -23,15 +23,15 @@ pub struct Lead {
 
 struct Held {
     wake: EventId,
-    /// The parent of the spans of events that follow from it.
+    /// The parent span for the events that result from the wake-up.
     parent: Parent,
-    /// The version that a fold must have reached before the delivery may be acknowledged.
+    /// The version that the folded state must reach before the delivery may be acknowledged.
     version: u64,
     handle: Handle,
-    /// The time when the broker last heard that the delivery is in progress.
+    /// When the delivery was last reported to the broker as in progress.
     touched: Instant,
-    /// True if no decision has considered the wake-up yet. Attempts that another process left under
-    /// it may then be taken over.
+    /// True if no decision has considered the wake-up yet. Attempts that another process started under it may then
+    /// be taken over.
     fresh: bool,
 }
 
@@ -40,14 +40,14 @@ struct Held {
 #[derive(Clone, Default)]
 pub struct Deliveries(Arc<Mutex<Vec<Held>>>);
 
-/// Returns `true` if the broker may have given a delivery to another process, because it has heard
-/// nothing for too long. This process may have been paused, disconnected or busy.
+/// Returns `true` if the broker may have redelivered a message to another process because progress was not reported
+/// in time. This process may have been paused, disconnected or busy.
 pub fn is_lost(touched: Instant, ack_wait: Duration) -> bool {
     touched.elapsed() >= ack_wait * 3 / 4
 }
 
-/// Returns `true` if a delivery has waited here for so long that it may be lost before the next report
-/// to the broker, a quarter of `ack_wait` from now. Such a delivery is not taken, and comes again.
+/// Returns `true` if a delivery was buffered for so long that it may be lost before the next progress report, a
+/// quarter of `ack_wait` from now. Such a delivery is skipped and redelivered later.
 pub fn is_too_old(received: Instant, ack_wait: Duration) -> bool {
     received.elapsed() >= ack_wait / 2
 }
@@ -87,7 +87,7 @@ impl Deliveries {
             .any(|held| held.wake == wake && !is_lost(held.touched, ack_wait))
     }
 
-    /// The version that includes the events of all held wake-ups.
+    /// Returns the version that includes the events of all held wake-ups.
     pub fn version(&self) -> u64 {
         self.lock()
             .iter()
@@ -96,11 +96,11 @@ impl Deliveries {
             .unwrap_or(0)
     }
 
-    /// The wake-up that new events name as their cause.
+    /// Returns the wake-up that new events record as their cause.
     ///
-    /// Any wake-up that is held until rest would do. Another process that had received one too may
-    /// have acknowledged it at an earlier rest. Therefore this is the newest one, and among equals
-    /// the one most recently reported to the broker.
+    /// Any wake-up that is held until the execution is idle would work, but another process that also received one
+    /// may already have acknowledged it when the execution was last idle. This function therefore picks the newest,
+    /// breaking ties by the most recent progress report.
     pub fn cause(&self) -> Option<Lead> {
         let all = self.lock();
         all.iter()
@@ -111,7 +111,7 @@ impl Deliveries {
             })
     }
 
-    /// All held wake-ups, each with its version.
+    /// Returns all held wake-ups with their versions.
     pub fn wakes(&self) -> Vec<(EventId, u64)> {
         self.lock()
             .iter()
@@ -119,7 +119,7 @@ impl Deliveries {
             .collect()
     }
 
-    /// The wake-ups that no decision has considered yet.
+    /// Returns the wake-ups that no decision has considered yet.
     pub fn fresh(&self) -> BTreeSet<EventId> {
         let all = self.lock();
         all.iter()
@@ -135,14 +135,13 @@ impl Deliveries {
         }
     }
 
-    /// Releases wake-ups under which another process drives the execution now. That process
-    /// acknowledges them.
+    /// Releases the wake-ups under which another process now drives the execution. That process acknowledges them.
     pub fn forget(&self, wakes: &BTreeSet<EventId>) {
         self.let_go(|held| wakes.contains(&held.wake));
     }
 
-    /// Releases deliveries that the broker may have given to another process. Acknowledging them
-    /// would take them away from the process that works on them.
+    /// Releases deliveries that the broker may have redelivered to another process. Acknowledging them would take
+    /// them away from that process.
     pub fn expire(&self, ack_wait: Duration) {
         self.let_go(|held| is_lost(held.touched, ack_wait));
     }
@@ -159,8 +158,7 @@ impl Deliveries {
 
     /// Reports all deliveries to the broker as in progress.
     pub async fn keep_alive(&self, ack_wait: Duration) {
-        // The process may have been paused. Deliveries that were lost during the pause must not be
-        // claimed again.
+        // The process may have been paused. Deliveries lost during the pause must not be reclaimed.
         self.expire(ack_wait);
         let handles: Vec<(EventId, Handle)> = {
             let all = self.lock();
@@ -174,7 +172,7 @@ impl Deliveries {
                 Ok(()) => {
                     let mut all = self.lock();
                     let held = all.iter_mut().find(|held| held.wake == wake);
-                    // After a pause the report may have been sent too late.
+                    // After a pause, the progress report may have been sent too late.
                     if let Some(held) = held.filter(|held| !is_lost(held.touched, ack_wait)) {
                         held.touched = now;
                     }
@@ -202,7 +200,7 @@ impl Deliveries {
 
 fn said(result: Result<(), Unavailable>) {
     if let Err(error) = result {
-        // The broker delivers the message again, which is harmless.
-        tracing::debug!(reason = chain(&error), "an acknowledgement was not sent");
+        // The broker redelivers the message, which is harmless.
+        tracing::debug!(reason = chain(&error), "failed to send an acknowledgment");
     }
 }

@@ -1,16 +1,15 @@
-//! The executor runs the steps of verified plans. Each effect has its own idempotency key, and its
-//! start is in the log before the effect begins.
+//! The executor runs the steps of verified plans. Each effect has its own idempotency key, and its start event is
+//! stored in the log before the effect begins.
 //!
-//! The decisions are made in `domain::execution`. This crate determines which process drives an
-//! execution, which one may dispatch an attempt, and when a wake-up is acknowledged: see "Driving
-//! an execution" in `services/README.md`.
+//! Decisions are made in `domain::execution`. This crate determines which process drives an execution, which one
+//! may dispatch an attempt, and when a wake-up is acknowledged: see "Driving an execution" in `services/README.md`.
 //!
-//! * [`fleet`]: one driver for each execution that is awake, and the limit on their number
-//! * [`driver`]: one execution, from a wake-up until it is at rest
-//! * [`held`], [`calls`]: the driver's deliveries, and its running attempts
-//! * [`lifting`]: what waited for a hold goes on
+//! * [`fleet`]: one driver per active execution, with a limit on their number
+//! * [`driver`]: drives one execution from a wake-up until it is idle
+//! * [`held`], [`calls`]: the driver's deliveries and its in-flight attempts
+//! * [`lifting`]: resumes executions when a hold is lifted
 //! * [`turns`]: pauses that let other processes write
-//! * [`dispatch`]: one attempt, from its stored start to its outcome
+//! * [`dispatch`]: one attempt, from its stored start event to its outcome
 
 mod calls;
 mod dispatch;
@@ -28,7 +27,7 @@ use host::process::Host;
 use journal::delivery::{ConsumerSpec, Purpose};
 
 /// Starts the executor.
-#[expect(clippy::unused_async, reason = "the signature that every service has")]
+#[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
     let specs = [
         ConsumerSpec::of(Service::Executor, Purpose::Drive),

@@ -1,11 +1,11 @@
-//! Wakes the executions that wait for a hold, once it is lifted.
+//! Wakes held executions when a hold is lifted.
 //!
-//! Each of them has armed the timer [`HOLD_LIFTED`], and looked at the holds once more after that. So
-//! whoever is not listed here has seen that the hold is lifted. The message is acknowledged when all
-//! timers are set to fire: if this process dies before, another one does the rest.
+//! Each held execution sets the timer [`HOLD_LIFTED`] and then checks the holds again, so an execution that is not
+//! listed here has already seen that the hold was lifted. The message is acknowledged only after all timers are set
+//! to fire. If this process crashes earlier, another process finishes the work.
 //!
-//! The calls of one agent resume one after another, because the agent made them in that order. Each gets a timer
-//! that is named after its predecessor, and the predecessor fires it with [`resume_next`].
+//! An agent's calls resume one at a time, in the order that the agent made them. Each call gets a timer named after
+//! its predecessor, which the predecessor fires with [`resume_next`].
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -29,18 +29,19 @@ use journal::{
 };
 use tokio::time::Instant;
 
-/// The most executions that are resumed in the order of their submission. Ordering reads each one's history.
+/// The maximum number of executions that are resumed in submission order. Ordering requires reading each one's
+/// history.
 const ORDERED_MAX: usize = 1000;
 const READ_AT_ONCE: usize = 16;
 
-/// The longest time that a call waits for each earlier call of its agent, and for all of them together.
+/// The maximum time that a call waits for each earlier call from its agent, and for all of them in total.
 const PREDECESSOR_MS_MAX: u64 = 60_000;
 const PREDECESSORS_MS_MAX: u64 = 15 * PREDECESSOR_MS_MAX;
 
-/// An execution to resume, with the agent whose held call it is.
+/// An execution to resume and, if it is an agent's held call, that agent.
 type Waiting = (AggregateId, Option<PrincipalId>);
 
-/// Sets the timers of all executions that wait for holds. Those that another hold covers wait on.
+/// Triggers the timers of all held executions. Those covered by another hold keep waiting.
 pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
     let Some((hold, lifted)) = lifted(host, &delivery.message).await? else {
         return Ok(());
@@ -53,10 +54,10 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
                 .armed(Service::Executor, workspace, HOLD_LIFTED)
                 .await?,
         );
-        // The list of each workspace takes a request for every shard.
+        // Listing a workspace takes one request per shard.
         let _ = delivery.handle.in_progress().await;
     }
-    tracing::info!(scope = %lifted.scope, executions = waiting.len(), "a hold is lifted");
+    tracing::info!(scope = %lifted.scope, executions = waiting.len(), "hold lifted");
     if waiting.len() <= ORDERED_MAX {
         let ordered = oldest_first(host, delivery, waiting).await;
         waiting = if lifted.per_second.is_none() {
@@ -75,14 +76,14 @@ pub async fn wake_all(host: &Host, delivery: &Delivery) -> Result<(), Trouble> {
         failpoint::reach("after-lifted");
         if told.elapsed() > host.ack_wait / 4 {
             told = Instant::now();
-            // If the report is lost, another process may do the same, which is harmless.
+            // If the progress report is lost, another process may repeat this work, which is harmless.
             let _ = delivery.handle.in_progress().await;
         }
     }
     Ok(())
 }
 
-/// Queues each call behind the previous one of its agent, and returns the executions that resume at once.
+/// Queues each call behind its agent's previous call, and returns the executions that resume immediately.
 async fn queue_calls(
     host: &Host,
     delivery: &Delivery,
@@ -111,7 +112,7 @@ async fn queue_calls(
     Ok(first)
 }
 
-/// Resumes the call that is queued behind this one, once this one has ended or waits for something external.
+/// Resumes the call queued behind this one, once this one has finished or is waiting for something external.
 pub async fn resume_next(host: &Host, known: &Known) -> Result<(), Trouble> {
     let is_busy =
         |state: &StepState| matches!(state, StepState::Proposed { .. } | StepState::Started(_));
@@ -131,7 +132,7 @@ pub async fn resume_next(host: &Host, known: &Known) -> Result<(), Trouble> {
         host.journal
             .arm(&follows(host, next.clone(), known.id, 0))
             .await?;
-        // Fires its other timer too, so that the next lift does not list it.
+        // Also fire its other timer, so that it is not listed when the next hold is lifted.
         host.journal.arm(&goes_on(host, next, 0)).await?;
     }
     Ok(())
@@ -152,7 +153,7 @@ fn follows(host: &Host, execution: AggregateId, predecessor: ExecutionId, after_
     }
 }
 
-/// Sorts executions by the time of their submission. One that cannot be read is still resumed.
+/// Sorts executions by submission time. An execution that cannot be read is still resumed.
 async fn oldest_first(
     host: &Host,
     delivery: &Delivery,
@@ -181,7 +182,7 @@ async fn oldest_first(
     dated.into_iter().map(|(_, waiting)| waiting).collect()
 }
 
-/// The lifting that a message tells of. A timer stands for a message that was put off.
+/// Returns the hold and the lift event that a message refers to. A timer represents a postponed message.
 async fn lifted(
     host: &Host,
     message: &Message,
@@ -203,8 +204,8 @@ async fn lifted(
     }
 }
 
-/// The wake-up of an execution that waited, at whatever version it is. Each has a time of its own, and
-/// so an id of its own: no other process may believe that it was given the same wake-up.
+/// Builds the wake-up for a held execution, regardless of its version. Each wake-up has its own time and therefore
+/// its own ID, so that no other process can mistake it for one that it received.
 fn goes_on(host: &Host, execution: AggregateId, after_ms: u64) -> Timer {
     Timer {
         service: Service::Executor,

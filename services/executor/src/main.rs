@@ -1,4 +1,4 @@
-//! The executor as a process.
+//! The executor executable.
 
 use std::process::ExitCode;
 

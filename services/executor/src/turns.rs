@@ -1,4 +1,4 @@
-//! Turns of other writers at an execution that this process drives.
+//! Turns that let other writers append to an execution that this process is driving.
 
 use std::{
     collections::BTreeMap,
@@ -18,9 +18,9 @@ pub struct OthersTurns(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    /// The writers, each with the instant at which its turn expires.
+    /// The writers and the times at which their turns expire.
     writers: Mutex<BTreeMap<Incarnation, Instant>>,
-    /// Notified when a turn is over.
+    /// Notified when a turn ends.
     over: Notify,
 }
 
@@ -42,7 +42,7 @@ impl OthersTurns {
         }
     }
 
-    /// The instant at which the last turn expires. Absent if no writer has a turn.
+    /// Returns when the last turn expires, or `None` if no writer has a turn.
     fn end(&self) -> Option<Instant> {
         let mut writers = self.writers();
         let now = Instant::now();
@@ -54,17 +54,17 @@ impl OthersTurns {
         self.end().is_some()
     }
 
-    /// Waits until no writer has a turn. Returns `false` if there was none.
+    /// Waits until no writer has a turn. Returns `false` if none had one.
     ///
-    /// Turns that are requested in the meantime do not extend the wait beyond the length of one
-    /// turn, so that frequent requests cannot stop the execution.
+    /// The wait is limited to the length of one turn, even if more turns are requested meanwhile, so that frequent
+    /// requests cannot starve the execution.
     pub async fn pass(&self) -> bool {
         let Some(end) = self.end() else {
             return false;
         };
         let passed = async {
             loop {
-                // Created before the check, so that no end of a turn is missed.
+                // Created before the check, so that the end of a turn is not missed.
                 let over = self.0.over.notified();
                 if !self.is_any() {
                     return;

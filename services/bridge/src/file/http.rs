@@ -13,8 +13,8 @@ use super::{Remote, is_false};
 pub struct HttpApi {
     pub server: Remote,
     pub actions: BTreeMap<ActionName, HttpAction>,
-    /// Every operation of the API, such as `POST /orders/{id:integer}/export.{format=csv,pdf}`. A call whose
-    /// path parameters would select another one is rejected.
+    /// All operations of the API, such as `POST /orders/{id:integer}/export.{format=csv,pdf}`. A call is rejected
+    /// if its path parameters would route it to a different operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub routes: Vec<String>,
 }
@@ -24,7 +24,7 @@ pub struct HttpApi {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct HttpAction {
     pub method: String,
-    /// The path below the server's URL, with parameters in braces: `/orders/{id}`.
+    /// The path relative to the server URL, with parameters in braces: `/orders/{id}`.
     pub path: String,
     /// The URL of the server for this operation, if it differs from the API's. It receives the same
     /// credentials.
@@ -33,15 +33,15 @@ pub struct HttpAction {
     /// The inputs that are sent outside the body.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parameters: BTreeMap<String, Parameter>,
-    /// The formats of the request body. The first is the default. If there is none, it is JSON.
+    /// The formats of the request body. The first is the default. If the list is empty, the body is JSON.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bodies: Vec<BodyFormat>,
     /// If present, the output includes the response headers and preserves binary bodies. Otherwise
     /// it contains only the status and a JSON or UTF-8 body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub response: Option<ResponseFormat>,
-    /// Whether status 202 means that the API reports the result later, with the token in the header
-    /// `Cp-Token`.
+    /// Whether status 202 means that the API reports the result asynchronously, using the token in the `Cp-Token`
+    /// header.
     #[serde(default, skip_serializing_if = "is_false")]
     pub reports_later: bool,
 }
@@ -52,7 +52,7 @@ pub struct HttpAction {
 pub struct Parameter {
     #[serde(rename = "in")]
     pub place: Place,
-    /// The name in the request.
+    /// The parameter name in the request.
     pub name: String,
     #[serde(default, skip_serializing_if = "Encoding::is_default")]
     pub encoding: Encoding,
@@ -95,18 +95,19 @@ pub enum Style {
     DeepObject,
 }
 
-/// One way to send the request body.
+/// A format for the request body.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct BodyFormat {
     pub media_type: String,
-    /// The fields of a form or multipart body that have a serialization of their own.
+    /// The serialization of individual fields in a form or multipart body.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub encoding: BTreeMap<String, Encoding>,
     /// The fields of a multipart body that are files.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub files: BTreeSet<String>,
-    /// The fields of a form or multipart body that accept any JSON value. An array is sent to them as one value.
+    /// The fields of a form or multipart body that accept any JSON value. An array in such a field is sent as a
+    /// single value.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub untyped: BTreeSet<String>,
 }
@@ -123,7 +124,7 @@ pub struct ResponseFormat {
 }
 
 impl HttpAction {
-    /// Whether the method has no effect by definition.
+    /// Returns whether the HTTP method is safe, that is, read-only by definition.
     pub fn is_safe(&self) -> bool {
         let mut safe = ["GET", "HEAD", "OPTIONS", "TRACE"].iter();
         safe.any(|method| self.method.eq_ignore_ascii_case(method))

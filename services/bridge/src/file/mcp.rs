@@ -25,19 +25,20 @@ pub struct McpTools {
     reason = "a bridge holds one value per skill"
 )]
 pub enum McpServer {
-    /// A server that is reached by Streamable HTTP.
+    /// A remote server that uses the Streamable HTTP transport.
     Http(Remote),
-    /// A server that the bridge starts, and speaks with over standard input and output.
+    /// A server that the bridge starts as a child process and connects to over standard input and output.
     Process(Process),
 }
 
-/// A program with its arguments. It gets `PATH`, `HOME` and the like, and the variables named here.
+/// A command and its arguments. The process inherits basic variables such as `PATH` and `HOME`, plus those in
+/// `environment`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Process {
     #[schemars(length(min = 1))]
     pub command: Vec<String>,
-    /// The working directory. The default is that of the bridge.
+    /// The working directory. Defaults to the bridge's working directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub directory: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -53,23 +54,23 @@ pub struct McpAction {
     /// The name of the tool or prompt.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub tool: String,
-    /// The digest of a tool's name, description, schemas and hints when its action was signed. A tool with
-    /// another digest, or without one, is not called.
+    /// The digest of the tool's name, description, schemas and hints at the time its action was signed. The tool is
+    /// not called if the digest differs or is missing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<Digest>,
-    /// Whether the tool changes nothing, so that a call without an outcome may be repeated.
+    /// Whether the tool is read-only, so that a call with an unknown outcome can be retried.
     #[serde(default, skip_serializing_if = "is_false")]
     pub reads_only: bool,
     /// Whether the call waits until no other exclusive call to the server is running in this bridge. This
     /// protects a server that loses concurrent writes.
     #[serde(default, skip_serializing_if = "is_false")]
     pub exclusive: bool,
-    /// Whether agents see the tool's own output schema, or none if it has none. Otherwise they see the
-    /// action's, and each result gets matching structured content.
+    /// Whether agents see the tool's own output schema, or no schema if the tool has none. Otherwise they see the
+    /// action's schema, and each result gets matching structured content.
     #[serde(default, skip_serializing_if = "is_false")]
     pub verbatim: bool,
-    /// A result whose text begins with one of these fails the step, although it lacks `isError`. Agents still
-    /// receive it unchanged.
+    /// Prefixes that indicate an error. A result whose text starts with one of them fails the step, even without
+    /// `isError`. Agents still receive the result unchanged.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub error_prefixes: Vec<String>,
 }

@@ -42,7 +42,7 @@ use crate::{
 /// The number of operation names that an error message lists.
 const LISTED_MAX: usize = 5;
 
-/// The reason why a document yields no actions.
+/// An error that prevents importing a document.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     #[error("{0}")]
@@ -59,14 +59,14 @@ pub enum ImportError {
 
 #[derive(Debug, Clone, Default)]
 pub struct Options {
-    /// The operations to import, by id, action name or route (`GET /orders`). All if empty.
+    /// The operations to import, by ID, action name or route (`GET /orders`). If empty, all are imported.
     pub only: Vec<String>,
     /// Replaces every server URL in the document.
     pub url: Option<String>,
     pub server_variables: BTreeMap<String, String>,
     /// Parameters that do not become inputs.
     pub omitted_parameters: Vec<String>,
-    /// The directory that referenced files must be in. The default is that of the document.
+    /// The directory that must contain all referenced files. Defaults to the document's directory.
     pub reference_root: Option<PathBuf>,
     pub access: Access,
 }
@@ -154,7 +154,7 @@ fn check_version(root: Node<'_>) -> Result<(), ImportError> {
 
 type Selected<'a, 'b> = Vec<(&'b Operation<'a>, Option<ActionName>)>;
 
-/// The operations that `only` names, with their action names.
+/// Returns the operations that `only` selects, with their action names.
 fn select<'a, 'b>(
     operations: &'b [Operation<'a>],
     names: Vec<Option<ActionName>>,
@@ -191,7 +191,7 @@ fn select<'a, 'b>(
     })
 }
 
-/// The URL from the options or the document, or else that of the first operation that has one.
+/// Returns the URL from the options or the document, falling back to the first operation that has one.
 fn base_url(
     root: Node<'_>,
     operations: &[&Operation<'_>],
@@ -218,7 +218,7 @@ struct Importer<'a, 'b> {
 }
 
 impl<'a> Importer<'a, '_> {
-    /// The action, its request and notes for the reviewer, or the reason to skip the operation.
+    /// Returns the action, its request and notes for the reviewer, or the reason to skip the operation.
     fn import(
         &mut self,
         operation: &Operation<'a>,
@@ -262,15 +262,15 @@ impl<'a> Importer<'a, '_> {
             visible: BTreeMap::new(),
             timeout_ms: None,
             retry: takes_key.then(RetryPolicy::default),
-            // The method alone proves nothing: many APIs charge or append with `PUT`. If the field were absent,
-            // an edit of `effect` or `retry` would imply it.
+            // The method does not prove idempotency: many APIs charge or append with `PUT`. The field is always
+            // set, because otherwise editing `effect` or `retry` would imply it.
             remembers_keys: Some(takes_key),
         };
         classify(&format!("{} {path}", operation.id), &mut definition, false);
         Ok((definition, action, notes))
     }
 
-    /// The server of an operation, if it differs from the API's.
+    /// Returns the server of an operation, if it differs from the API's.
     fn own_server(
         &self,
         operation: &Operation<'_>,
@@ -289,7 +289,7 @@ impl<'a> Importer<'a, '_> {
                     "its server `{url}` is not a complete HTTP URL: pass `--server-variable` or `--url`"
                 ));
             }
-            notes.insert(format!("requests and credentials go to `{url}`"));
+            notes.insert(format!("requests and credentials are sent to `{url}`"));
         }
         Ok(own)
     }

@@ -29,7 +29,7 @@ const SIGNABLE_MAX: f64 = 9_007_199_254_740_992.0;
 /// A bound of this size only restates the range of 64-bit integers.
 const INT64_BOUND: f64 = 9.2e18;
 
-/// Whether the control plane can evaluate a pattern cheaply, by pattern.
+/// A cache of whether the control plane can evaluate each pattern cheaply.
 #[derive(Default)]
 pub struct Patterns(HashMap<String, bool>);
 
@@ -42,7 +42,7 @@ impl Patterns {
     }
 }
 
-/// The translated keywords. Annotations that only tools read, and malformed values, are omitted.
+/// Returns the translated keywords. Omits malformed values and annotations that only tools read.
 pub fn translate(
     node: Node<'_>,
     patterns: &mut Patterns,
@@ -97,7 +97,7 @@ pub fn translate(
     schema
 }
 
-/// The `type` keyword, or `None` if it is absent or not one of JSON Schema's types.
+/// Returns the `type` keyword, or `None` if it is absent or not a JSON Schema type.
 pub fn types(node: Node<'_>) -> Option<Value> {
     let declared = schema::types(node.value);
     let is_valid = !declared.is_empty() && declared.iter().all(|kind| TYPES.contains(kind));

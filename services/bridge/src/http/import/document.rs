@@ -13,10 +13,10 @@ use serde_json::Value;
 
 use super::yaml;
 
-/// The largest file. The largest public API descriptions have about 40 MiB.
+/// The maximum file size. The largest public API descriptions are about 40 MiB.
 const FILE_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
-/// The longest chain of references that lead directly to other references.
+/// The maximum length of a chain of references to other references.
 const HOPS_MAX: usize = 64;
 
 /// A root file and every file that it references, directly or indirectly.
@@ -30,8 +30,8 @@ struct File {
     /// The file name without extension.
     stem: String,
     value: Value,
-    /// The files that references in this file lead to, or the reason why one cannot be read. That
-    /// matters only to the operations that use it.
+    /// The files that this file references, or the error for each unreadable one. An error affects only the
+    /// operations that use that file.
     links: HashMap<String, Result<usize, String>>,
     /// The JSON pointers of schemas with an `$anchor`.
     anchors: HashMap<String, String>,
@@ -46,15 +46,15 @@ pub struct Node<'a> {
 }
 
 impl Document {
-    /// Reads a description. References may lead only to files below `root`, because the content of
-    /// a file can end up in a manifest. The default is the directory of the description.
+    /// Reads an API description. References may point only to files under `root`, because file contents can end up
+    /// in a manifest. `root` defaults to the description's directory.
     pub fn read(path: &Path, root: Option<&Path>) -> Result<Self, String> {
         let canonical = |path: &Path| {
             fs::canonicalize(path)
                 .map_err(|error| format!("cannot read `{}`: {error}", path.display()))
         };
         let mut pending = vec![parse(path)?];
-        // A pipe has no canonical path, and no neighbours.
+        // A pipe has no canonical path and no sibling files.
         let path = canonical(path).unwrap_or_else(|_| path.to_owned());
         let root = match root {
             Some(root) => canonical(root)?,
@@ -110,7 +110,7 @@ impl<'a> Node<'a> {
         self.value.get(name).map(|value| Self { value, ..self })
     }
 
-    /// A string field, which may be a reference to a string.
+    /// Returns a string field, which may be a reference to a string.
     pub fn text(self, name: &str) -> Option<&'a str> {
         self.get(name)?.resolved().ok()?.value.as_str()
     }
@@ -123,12 +123,13 @@ impl<'a> Node<'a> {
         self.flag(name) == Some(true)
     }
 
-    /// A field with its references followed. Documents use them even where OpenAPI allows none.
+    /// Returns a field with its references resolved. Documents use references even where OpenAPI does not allow
+    /// them.
     pub fn section(self, name: &str) -> Result<Option<Self>, String> {
         self.get(name).map(Self::resolved).transpose()
     }
 
-    /// The items of an array field. Use [`Self::section`] to detect a broken reference.
+    /// Returns the items of an array field. Use [`Self::section`] to detect a broken reference.
     pub fn items(self, name: &str) -> impl Iterator<Item = Self> + use<'a> {
         self.section(name)
             .ok()
@@ -140,13 +141,13 @@ impl<'a> Node<'a> {
             })
     }
 
-    /// The entries of this object.
+    /// Returns the entries of this object.
     pub fn fields(self) -> impl Iterator<Item = (&'a str, Self)> {
         let fields = self.value.as_object().into_iter().flatten();
         fields.map(move |(name, value)| (name.as_str(), Self { value, ..self }))
     }
 
-    /// The entries of an object field. Use [`Self::section`] to detect a broken reference.
+    /// Returns the entries of an object field. Use [`Self::section`] to detect a broken reference.
     pub fn entries(self, name: &str) -> impl Iterator<Item = (&'a str, Self)> + use<'a> {
         let section = self.section(name).ok().flatten();
         section.into_iter().flat_map(Self::fields)
@@ -159,7 +160,7 @@ impl<'a> Node<'a> {
             .as_str()
     }
 
-    /// Follows references until it reaches a value that is not one.
+    /// Follows references until it reaches a value that is not a reference.
     pub fn resolved(self) -> Result<Self, String> {
         let mut node = self;
         for _ in 0..HOPS_MAX {
@@ -172,7 +173,7 @@ impl<'a> Node<'a> {
         Err(format!("the reference `{reference}` is circular"))
     }
 
-    /// The target of a reference that appears in this value.
+    /// Returns the target of a reference that appears in this value.
     pub fn follow(self, reference: &str) -> Result<Self, String> {
         let missing = || format!("the reference `{reference}` has no target");
         let files = &self.document.files;
@@ -248,7 +249,7 @@ impl Index {
     }
 }
 
-/// The file that a reference in the file `from` names.
+/// Resolves the file that a reference in the file `from` points to.
 fn locate(from: &Path, location: &str, root: &Path) -> Result<PathBuf, String> {
     if location.contains("://") || location.starts_with("//") {
         return Err(format!(
