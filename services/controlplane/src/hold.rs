@@ -1,4 +1,4 @@
-//! `hold place|lift|list`: stops everything new on a bad day, and lets it go on.
+//! `hold place|lift|list`: stops new work in an emergency, and resumes it afterwards.
 
 use contracts::{
     hold::{EFFECTIVE_WITHIN, Hold, HoldScope},
@@ -20,26 +20,26 @@ use crate::{
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Begin nothing new of what this covers; what is under way ends as usual
+    /// Place a hold that stops new steps from starting; running steps finish normally
     Place {
         #[command(flatten)]
         scope: Scope,
-        /// Why, for everyone whose executions wait
+        /// Reason for the hold, shown on the affected executions
         #[arg(long)]
         reason: Option<String>,
     },
-    /// Let everything go on that waited for a hold
+    /// Lift a hold and resume the executions that were waiting for it
     Lift {
         #[command(flatten)]
         scope: Scope,
-        /// Resume rate per second (default: 1,000, and the calls of each agent one after another)
+        /// Resume rate per second (default: 1,000, with each agent's calls resumed one at a time)
         #[arg(long, value_name = "N")]
         rate: Option<u32>,
-        /// Why, for the record
+        /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
     },
-    /// List the holds: on what, since when, by whom and why
+    /// List holds with their scope, start time, author and reason
     List,
 }
 
@@ -49,10 +49,10 @@ pub struct Scope {
     /// Every step that uses this skill, in any version
     #[arg(long, value_name = "KEY")]
     skill: Option<SkillKey>,
-    /// Every step whose skill has this publisher
+    /// Every step that uses a skill from this publisher
     #[arg(long, value_name = "ID")]
     publisher: Option<String>,
-    /// Everything that this person or program asked for
+    /// Everything requested by this user or client
     #[arg(long, value_name = "ID")]
     actor: Option<PrincipalId>,
     /// Everything in the workspace
@@ -71,7 +71,7 @@ impl Scope {
         if let Some(publisher) = publisher {
             let scope = format!("publisher:{publisher}").parse();
             return scope.map_err(|_| {
-                Failure::Usage(format!("`{}` is no publisher's id", plain(&publisher)))
+                Failure::Usage(format!("invalid publisher ID `{}`", plain(&publisher)))
             });
         }
         Ok(skill
@@ -108,7 +108,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let output: LiftOutput = api.ask(OperationName::HoldLift, &input).await?;
             screen.answer(&output, || {
                 let (lifted, scope) = (screen.good("lifted"), &output.scope);
-                format!("{lifted}  {scope}  what waited for it goes on")
+                format!("{lifted}  {scope}  held executions will resume")
             });
         }
         Command::List => {
@@ -147,12 +147,12 @@ fn placed(screen: Screen, output: &PlaceOutput) -> String {
     }
     let why = reason.as_deref().map(plain);
     let why = why.map_or_else(String::new, |why| format!(": {why}"));
-    let held = screen.waiting("held already");
+    let held = screen.waiting("already held");
     format!("{held}  {scope}  since {placed_at} by {placed_by}{why}")
 }
 
-/// A warning if a hold covers an actor without executions. Identity providers can issue any id, so a typo cannot
-/// be rejected.
+/// Returns a warning if the hold covers an actor that has no executions. Identity providers can issue any ID, so a
+/// typo cannot be rejected outright.
 async fn unknown_actor(api: &Api, hold: &Hold) -> Option<String> {
     let HoldScope::Actor(actor) = &hold.scope else {
         return None;
@@ -164,7 +164,7 @@ async fn unknown_actor(api: &Api, hold: &Hold) -> Option<String> {
     })
 }
 
-/// The number of executions that wait for holds.
+/// Returns the number of executions that are waiting on a hold.
 async fn waiting(api: &Api) -> Result<u64, Failure> {
     let input = json!({ "waitingFor": WaitingFor::Hold, "limit": 1 });
     let found: ExecutionsFound = api.ask(OperationName::ExecutionList, &input).await?;
@@ -173,7 +173,7 @@ async fn waiting(api: &Api) -> Result<u64, Failure> {
 
 fn listed(screen: Screen, holds: &[Hold], waiting: Option<u64>) -> String {
     if holds.is_empty() {
-        return screen.good("nothing is held");
+        return screen.good("no holds");
     }
     let rows: Vec<_> = holds
         .iter()
@@ -186,7 +186,7 @@ fn listed(screen: Screen, holds: &[Hold], waiting: Option<u64>) -> String {
             ]
         })
         .collect();
-    let table = screen.table(&["SCOPE", "SINCE", "BY", "WHY"], &rows);
+    let table = screen.table(&["SCOPE", "SINCE", "BY", "REASON"], &rows);
     match waiting {
         Some(waiting) => format!("{table}\n\n{} waiting", count(waiting, "execution")),
         None => table,

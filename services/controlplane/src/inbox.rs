@@ -1,5 +1,5 @@
-//! `inbox`: messages that were published for intake and refused, with the reasons. They are read
-//! from the broker itself, as a user that can do nothing else.
+//! `inbox`: lists messages that intake rejected, with the reasons. It reads directly from the broker, as a
+//! read-only user.
 
 use contracts::ids::WorkspaceId;
 use journal::{
@@ -15,20 +15,20 @@ use crate::{
     session::Global,
 };
 
-/// The longest reason in a table. `--json` has all of it.
+/// The maximum length of a reason in the table. `--json` does not truncate it.
 const REASON_CHARS: usize = 90;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// List what was refused, the oldest first; with `--json`, what was sent too
+    /// List rejected messages, oldest first; `--json` includes the original message
     Refused {
-        /// Begin after this number, as a list before ended
+        /// Start after this message number, such as the last one of a previous listing
         #[arg(long, value_name = "NUMBER", default_value_t = 0)]
         after: u64,
-        /// At most so many
+        /// Maximum number of messages to list
         #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=1000))]
         limit: u16,
-        /// Whose inbox [default: the context's workspace]
+        /// Workspace whose inbox to read [default: from the context]
         #[arg(long)]
         workspace: Option<WorkspaceId>,
     },
@@ -57,7 +57,7 @@ fn tell(screen: Screen, found: &[(u64, Refusal)]) {
         .collect();
     screen.answer(&json!({ "items": items }), || {
         if found.is_empty() {
-            return "nothing was refused".to_owned();
+            return "no rejected messages".to_owned();
         }
         let rows: Vec<Vec<String>> = found
             .iter()
@@ -77,6 +77,9 @@ fn tell(screen: Screen, found: &[(u64, Refusal)]) {
                 ]
             })
             .collect();
-        screen.table(&["number", "refused at", "by", "code", "why"], &rows)
+        screen.table(
+            &["number", "rejected at", "sender", "code", "reason"],
+            &rows,
+        )
     });
 }

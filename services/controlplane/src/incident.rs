@@ -1,4 +1,4 @@
-//! `incident list|resolve`: the faults that somebody has to look at.
+//! `incident list|resolve`: failures that need an operator's attention.
 
 use contracts::{
     ids::{ExecutionId, IncidentId},
@@ -18,37 +18,37 @@ use crate::{
     session::Global,
 };
 
-/// Incidents per page if all are asked for: the server's maximum.
+/// The page size for `--all`: the server's maximum.
 const PAGE: u32 = 500;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// List incidents, the newest first
+    /// List incidents, newest first
     List {
-        /// Also those that are resolved
+        /// Include resolved incidents
         #[arg(long)]
         resolved: bool,
-        /// Only those about this execution
+        /// Filter by execution
         #[arg(long, value_name = "EXECUTION")]
         execution: Option<ExecutionId>,
-        /// Only those with this code, such as `POISON_MESSAGE`; may be repeated
+        /// Filter by code, such as `POISON_MESSAGE`; may be repeated
         #[arg(long, value_name = "CODE", value_delimiter = ',')]
         code: Vec<String>,
-        /// At most so many
+        /// Maximum number of incidents to list
         #[arg(long, default_value_t = 20, conflicts_with = "all")]
         limit: u32,
-        /// All of them; with `--json`, an answer a line
+        /// List all matching incidents; with `--json`, prints one page per line
         #[arg(long)]
         all: bool,
-        /// Show nothing older than this position, as an earlier answer names it
+        /// Return data at least as recent as this log position, taken from an earlier response
         #[arg(long, value_name = "POSITION")]
         at_least: Option<Positions>,
     },
-    /// Say that the cause is removed, so that the services look again
+    /// Resolve an incident after fixing its cause, so that the services retry
     Resolve {
-        /// Its id, as `incident list` shows it
+        /// Incident ID, as shown by `incident list`
         incident: IncidentId,
-        /// What was done, for the record
+        /// Description of the fix, for the audit trail
         #[arg(long)]
         reason: Option<String>,
     },
@@ -109,7 +109,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 
 fn listed(screen: Screen, items: &[IncidentSummary]) -> String {
     if items.is_empty() {
-        return screen.good(&format!("{} to look at", count(0, "incident")));
+        return screen.good(&format!("{} found", count(0, "incident")));
     }
     let items = items.iter().map(|item| shown(screen, item));
     items.collect::<Vec<_>>().join("\n\n")
@@ -138,7 +138,7 @@ fn shown(screen: Screen, item: &IncidentSummary) -> String {
         let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
         say("resolved", &format!("by {by} at {at}{reason}"));
     } else {
-        say("do", &item.advice);
+        say("fix", &item.advice);
     }
     lines.join("\n")
 }

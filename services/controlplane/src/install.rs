@@ -1,5 +1,5 @@
-//! `install`, which is the only creator of streams, and `broker-config`, which prints the broker's
-//! configuration that goes with them.
+//! `install`, the only command that creates streams, and `broker-config`, which prints the matching broker
+//! configuration.
 
 use std::{
     collections::BTreeMap,
@@ -27,7 +27,7 @@ use crate::{
     session::Global,
 };
 
-/// The broker user that makes streams.
+/// The broker user that creates streams.
 pub const INSTALLER: &str = "installer";
 /// The broker user that writes backups.
 pub const BACKUP: &str = "backup";
@@ -38,34 +38,32 @@ pub const EVENTS_READER: &str = "events-reader";
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// One address of the broker or several, separated by commas
+    /// Broker URL, or a comma-separated list of URLs
     #[arg(long, value_name = "URL")]
     nats_url: String,
-    /// Who installs
+    /// Broker user to install as
     #[arg(long, default_value = INSTALLER, value_name = "NAME", requires = "nats_password_file")]
     nats_user: String,
-    /// A file with that user's password, or its NATS JWT credentials (`.creds`)
+    /// File that contains the user's password or NATS JWT credentials (`.creds`)
     #[arg(long, value_name = "FILE")]
     nats_password_file: Option<PathBuf>,
     #[command(flatten)]
     nats_tls: NatsTls,
-    /// Into how many streams executions are spread, for ever: 1, 2, 4, 8, 16, 32 or 64
+    /// Number of streams to partition executions across: 1, 2, 4, 8, 16, 32 or 64. It cannot be changed later
     #[arg(long, default_value = "1", value_parser = stream_count)]
     streams: StreamCount,
-    /// Copies of each stream: 1, or 3 on a cluster; as the log has them, where this is left out, and 1
-    /// in a new one
+    /// Number of replicas of each stream: 1, or 3 on a cluster; defaults to the current setting, or 1 for a new log
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u8).range(1..=5))]
     replicas: Option<u8>,
-    /// What every server must be configured for. The broker does not tell, so this is only said
-    /// again; `controlplane broker-config` writes a configuration
+    /// Durability that every server must be configured for. The broker does not report it, so this only prints a
+    /// reminder; `controlplane broker-config` generates the configuration
     #[arg(long, value_enum, default_value_t = Survives::Disk)]
     durability: Survives,
-    /// Whether stored events are published again under `events.`, for subscribers that only read;
-    /// as it is, where this is left out, and off in a new log
+    /// Republish stored events under `events.` for read-only subscribers; defaults to the current setting, or off
+    /// for a new log
     #[arg(long, value_enum, value_name = "on|off", num_args = 0..=1, default_missing_value = "on", hide_possible_values = true)]
     republish: Option<Switch>,
-    /// The principals that may ask over NATS, as intake reads them: each of their workspaces has an
-    /// inbox for intents that are published
+    /// Principals file that intake reads; each workspace in it gets an inbox for intents published over NATS
     #[arg(long, value_name = "FILE")]
     principals: Option<PathBuf>,
 }
@@ -85,15 +83,16 @@ impl Switch {
     }
 }
 
-/// What an acknowledged event survives.
+/// The kind of failure that an acknowledged event survives.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Survives {
-    /// Kill -9 of any process
+    /// Events survive kill -9 of any process
     Process,
-    /// A power cut: everything acknowledged is fsynced; needs nats-server 2.15 or newer
+    /// Events survive a power failure because each is fsynced before it is acknowledged; requires nats-server 2.15
+    /// or newer
     Disk,
 }
 
@@ -134,7 +133,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Makes the streams that are missing, and turns republishing on or off.
+/// Creates missing streams, and enables or disables republishing.
 pub async fn install(
     options: &ConnectOptions,
     asked: InstallOptions,
@@ -150,14 +149,18 @@ pub fn done(installed: &Installed) -> String {
         removed,
         replicas: _,
     } = installed;
-    let parts = [("made", made), ("changed", changed), ("removed", removed)];
+    let parts = [
+        ("created", made),
+        ("changed", changed),
+        ("removed", removed),
+    ];
     let parts: Vec<String> = parts
         .into_iter()
         .filter(|(_, names)| !names.is_empty())
         .map(|(what, names)| format!("{what} {}", names.join(", ")))
         .collect();
     if parts.is_empty() {
-        "every stream is there, as it has to be".to_owned()
+        "all streams are up to date".to_owned()
     } else {
         parts.join("; ")
     }
@@ -175,10 +178,11 @@ fn tell(screen: Screen, args: &Args, installed: &Installed) {
     screen.answer(&report, || {
         let made = done(installed);
         let durability = match args.durability {
-            Survives::Process => "durability process: the broker's default is enough",
+            Survives::Process => "durability process: the broker's default settings are sufficient",
             Survives::Disk => {
                 "durability disk: every server needs nats-server 2.15 or newer and `sync_interval: always` \
-                 in its `jetstream` block, and every service `CONTROL_PLANE_DURABILITY=disk` in its environment"
+                 in its `jetstream` block, and every service needs `CONTROL_PLANE_DURABILITY=disk` in its \
+                 environment"
             }
         };
         format!("{made}\n{durability}")
@@ -187,39 +191,38 @@ fn tell(screen: Screen, args: &Args, installed: &Installed) {
 
 #[derive(Debug, clap::Args)]
 pub struct BrokerConfigArgs {
-    /// Where the passwords are kept, one file a user; missing ones are made
+    /// Directory with one password file per broker user; missing passwords are generated
     #[arg(long, value_name = "DIR")]
     passwords: PathBuf,
     #[arg(long, default_value = "127.0.0.1:4222")]
     listen: String,
-    /// Where the broker keeps the streams
+    /// Directory where the broker stores streams
     #[arg(long, value_name = "DIR")]
     store: String,
     #[arg(long, default_value = "1", value_parser = stream_count)]
     streams: StreamCount,
     #[arg(long, value_enum, default_value_t = Survives::Disk)]
     durability: Survives,
-    /// The workspace whose skills the worker serves
+    /// Workspace whose skills the worker serves
     #[arg(long, default_value = "demo")]
     workspace: WorkspaceId,
-    /// A name under which the worker serves, as in `entryPoint: nats:<name>`; may be repeated
+    /// Entry point that the worker serves, as in `entryPoint: nats:<name>`; may be repeated
     #[arg(long, value_name = "NAME")]
     serves: Vec<String>,
-    /// The principals that may ask over NATS, as intake and projector read them
+    /// Principals file that intake and the projector read; each principal in it can connect over NATS
     #[arg(long, value_name = "FILE")]
     principals: Option<PathBuf>,
-    /// The broker's certificate with its chain (PEM), as the broker finds it: with it, only
-    /// encrypted connections are taken
+    /// Path on the broker's host to its certificate chain (PEM); if set, the broker accepts only TLS connections
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_cert: Option<String>,
-    /// The key of that certificate
+    /// Private key of the broker's certificate
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<String>,
-    /// Of whose certificates every client must show one
+    /// Require client certificates issued by the CAs in this file
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_client_ca: Option<String>,
-    /// A user `events-reader` that may subscribe to republished events and do nothing else: to those
-    /// of this workspace, or of all
+    /// Add an `events-reader` user that can only subscribe to republished events, in the given workspace or in all
+    /// workspaces
     #[arg(
         long,
         value_name = "WORKSPACE",
@@ -231,11 +234,10 @@ pub struct BrokerConfigArgs {
     events_reader: Option<Heard>,
 }
 
-/// Prints a configuration of the broker: a user for each service, with the fewest permissions it
-/// needs, and an account for each principal.
+/// Prints a broker configuration with a least-privilege user for each service and an account for each principal.
 pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
     fs::create_dir_all(&args.passwords)
-        .with_context(|| format!("cannot make `{}`", args.passwords.display()))?;
+        .with_context(|| format!("cannot create `{}`", args.passwords.display()))?;
     let passwords = Passwords(args.passwords.clone());
     let principals = document(args.principals.as_deref())?;
     let known = Known {
@@ -270,12 +272,12 @@ fn document(file: Option<&Path>) -> Result<Document, Failure> {
     Ok(document.map_err(anyhow::Error::new)?.unwrap_or_default())
 }
 
-/// The longest user name that serves as a file name. With `.password`, it stays below the 255 bytes
-/// that file systems take.
+/// The longest user name that is used directly as a file name. With `.password` appended, it stays below the
+/// 255-byte file system limit.
 const FILE_NAME_BYTES_MAX: usize = 240;
 
-/// The name of a user's password file: the user's name, or its beginning and its SHA-256 if it is
-/// too long. No user has `~` in its name, so no two users share a file.
+/// Returns the name of a user's password file: the user name, or a prefix of it plus its SHA-256 if it is too long.
+/// User names cannot contain `~`, so two users never share a file.
 pub fn password_file(user: &str) -> String {
     if user.len() <= FILE_NAME_BYTES_MAX {
         return format!("{user}.password");
@@ -285,7 +287,7 @@ pub fn password_file(user: &str) -> String {
     format!("{beginning}~{digest}.password")
 }
 
-/// Passwords, each in a file of its own that only its owner may read.
+/// A directory with one password per file, readable only by the owner.
 #[derive(Debug, Clone)]
 pub struct Passwords(pub PathBuf);
 
@@ -294,7 +296,7 @@ impl Passwords {
         self.0.join(password_file(user))
     }
 
-    /// Reads the password of a user, or makes a new one.
+    /// Reads a user's password, generating one if it is missing.
     pub fn of(&self, user: &str) -> anyhow::Result<String> {
         let file = self.file(user);
         match fs::read_to_string(&file) {
@@ -312,7 +314,7 @@ impl Passwords {
     }
 }
 
-/// 32 random bytes in hexadecimal.
+/// Returns 32 random bytes in hexadecimal.
 pub fn random_text() -> String {
     Digest::from_bytes(System.random_bytes()).to_string()
 }
@@ -325,7 +327,7 @@ pub enum Heard {
 }
 
 impl Heard {
-    /// The value for all workspaces. No workspace has this name.
+    /// The value that selects all workspaces. It cannot be a workspace name.
     const EVERYWHERE: &'static str = "*";
 
     fn parse(text: &str) -> Result<Self, String> {
@@ -344,19 +346,19 @@ impl Heard {
     }
 }
 
-/// Everything that decides which users the broker has.
+/// The inputs that determine the broker's users.
 pub struct Known<'a> {
     pub streams: StreamCount,
     pub principals: &'a Document,
-    /// The workspace whose skills the workers serve, under the names in `serves`.
+    /// The workspace whose skills the workers serve, at the entry points in `serves`.
     pub workspace: &'a WorkspaceId,
     pub serves: &'a [String],
-    /// The events that a user `events-reader` may subscribe to. Without it, there is no such user.
+    /// The events that the `events-reader` user may subscribe to. If `None`, that user does not exist.
     pub events_reader: Option<Heard>,
 }
 
-/// The permissions of the broker users: one user for each service, one for the workers of a
-/// workspace, and one each for installing, archiving, backups and reading.
+/// Returns the permissions of the broker users: one user for each service, one for a workspace's workers, and one
+/// each for installing, archiving, backups and reading.
 pub fn allowed(known: &Known<'_>) -> BTreeMap<String, Permissions> {
     let streams = known.streams;
     let serves = known.serves.iter().map(String::as_str);
@@ -384,7 +386,7 @@ pub fn allowed(known: &Known<'_>) -> BTreeMap<String, Permissions> {
     allowed
 }
 
-/// The broker users, with their passwords. Missing passwords are made.
+/// Returns the broker users with their passwords, generating any that are missing.
 pub fn users(passwords: &Passwords, known: &Known<'_>) -> anyhow::Result<Vec<User>> {
     allowed(known)
         .into_iter()
@@ -398,7 +400,7 @@ pub fn users(passwords: &Passwords, known: &Known<'_>) -> anyhow::Result<Vec<Use
         .collect()
 }
 
-/// Broker users of the principals, each in an account of its own.
+/// Returns a broker user for each principal, each in a separate account.
 pub fn callers(passwords: &Passwords, principals: &Document) -> anyhow::Result<Vec<User>> {
     let mut named: BTreeMap<String, User> = BTreeMap::new();
     // A principal may hold several credentials.

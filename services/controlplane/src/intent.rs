@@ -19,51 +19,50 @@ use crate::{
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Ask for something in words; it becomes an execution
+    /// Submit an intent in natural language, which creates an execution
     Submit(Box<Submit>),
 }
 
 #[derive(Debug, clap::Args)]
 pub struct Submit {
-    /// What is asked for
+    /// What you want done
     #[arg(required_unless_present = "file", value_parser = words)]
     text: Option<String>,
-    /// A whole request as JSON, as `controlPlane.intent.submit` takes it; options override it
+    /// JSON file with a complete `controlPlane.intent.submit` request; other options override its fields
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
     #[command(flatten)]
     planned: Planned,
-    /// Where it comes from, such as `support-desk`
+    /// Channel that the intent comes from, such as `support-desk`
     #[arg(long, value_name = "NAME")]
     channel: Option<String>,
-    /// An idempotency key: the same request under the same key is the same execution. One is drawn where
-    /// it is left out
+    /// Idempotency key: repeating a request with the same key returns the same execution; generated if omitted
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Whether the control plane goes on by itself, or waits to be told after each stage
+    /// Whether the execution advances automatically or waits for a command after each stage
     #[arg(long, value_name = "WHEN", value_parser = ["auto", "manual"])]
     start: Option<String>,
-    /// As the verdicts say, every step by a human, or judged only
+    /// Execution mode: follow the policy verdicts, require approval for every step, or evaluate without running
     #[arg(long, value_name = "MODE", value_parser = ["autonomous", "assist", "observe"])]
     mode: Option<String>,
-    /// An instant after which it ends, such as `2030-01-31T12:00:00Z`
+    /// Time after which the execution is stopped, such as `2030-01-31T12:00:00Z`
     #[arg(long, value_name = "INSTANT")]
     deadline: Option<Timestamp>,
-    /// Follow it until it ends
+    /// Follow the execution until it finishes
     #[arg(long)]
     watch: bool,
 }
 
-/// How it is to be done.
+/// Options that specify how the intent is planned.
 #[derive(Debug, clap::Args)]
 pub struct Planned {
-    /// A parameter of the playbook: `name=text`, or `name:=JSON` for a number and the like
+    /// Playbook parameter: `name=text` for a string, or `name:=JSON` for other types
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter)]
     params: Vec<(String, Value)>,
-    /// Use this playbook, whatever the words are
+    /// Use this playbook regardless of the intent's text
     #[arg(long, value_name = "NAME")]
     playbook: Option<String>,
-    /// A plan draft: a file, `-` for standard input, or the JSON itself
+    /// Plan draft: a file, `-` for standard input, or inline JSON
     #[arg(long, value_name = "FILE|JSON")]
     draft: Option<String>,
 }
@@ -78,7 +77,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     let output: SubmitOutput = asked.await.inspect_err(|failure| {
         if failure.may_be_done() && !session.screen.is_json() {
             eprintln!(
-                "it may have been taken all the same: with `--key {}` the same command does nothing twice",
+                "the intent may still have been accepted: retry with `--key {}` to avoid a duplicate",
                 quoted(&key)
             );
         }
@@ -162,7 +161,7 @@ impl Planned {
 
 pub fn words(text: &str) -> Result<String, String> {
     if text.trim().is_empty() {
-        return Err("say what is asked for".to_owned());
+        return Err("the intent's text must not be empty".to_owned());
     }
     Ok(text.to_owned())
 }
@@ -171,11 +170,11 @@ fn parameter(text: &str) -> Result<(String, Value), String> {
     let (name, value) = text
         .split_once('=')
         .filter(|(name, _)| !name.is_empty())
-        .ok_or_else(|| "write it as `name=text` or `name:=JSON`".to_owned())?;
+        .ok_or_else(|| "use `name=text` or `name:=JSON`".to_owned())?;
     match name.strip_suffix(':') {
         Some(name) => match Reader::LARGE_INPUT.value(value.as_bytes()) {
             Ok(value) => Ok((name.to_owned(), value)),
-            Err(error) => Err(format!("`{value}` is not read: {error}")),
+            Err(error) => Err(format!("cannot parse `{value}`: {error}")),
         },
         None => Ok((name.to_owned(), json!(value))),
     }

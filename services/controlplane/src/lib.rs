@@ -1,29 +1,28 @@
-//! The `controlplane` command: the operator's commands, and a whole control plane on one machine.
+//! The `controlplane` CLI: operator commands, and a complete control plane on one machine.
 //!
-//! Most commands go through the HTTP API, with the grants of one credential. The exceptions are
-//! `install`, `up`, and commands that read the log itself. Deliberately absent: any way round that
-//! API, and any state beside the context file.
+//! Most commands use the HTTP API with the grants of one credential. The exceptions are `install`, `up`, and the
+//! commands that read the log directly. By design, the CLI offers no other way to bypass the API and keeps no state
+//! besides the context file.
 //!
-//! * [`command`]: the command line, and the module that handles each command
-//! * [`intent`], [`execution`], [`approvals`], [`vote`], [`watch`], [`tail`], [`trace`],
-//!   [`policy`], [`skill`], [`notice`], [`hold`], [`schedule`]: the operator's commands
-//! * [`ask`]: calls any operation with JSON as its input
-//! * [`bridge`]: workers that call tools elsewhere; [`mcp`]: agents that call what is installed
-//! * [`user`]: the principals that may use the API
-//! * [`inbox`]: messages that were published for intake and refused
-//! * [`log`], [`replay`], [`show`]: read the log and write it out, decide it again, show it
-//! * [`tell`], [`account`]: one execution, explained to people who were not there
-//! * [`recording`]: files that hold a part of the log
-//! * [`evidence`]: lets others check that the log was not changed
-//! * [`bench`]: measures what an execution takes on this machine
-//! * [`install`], [`up`], [`demo`]: make the streams, run everything on one machine, run the
-//!   demonstration
-//! * [`backup`]: the log in files, and a control plane from them
-//! * [`broker`]: a broker that runs, and the passwords of its users
-//! * [`doctor`]: looks at a control plane, and says what is wrong
-//! * [`service`]: the services, which are part of the program
-//! * [`session`], [`context`], [`login`], [`api`], [`feed`]: identities, and access to the API
-//! * [`screen`], [`failure`]: output for people and for programs
+//! * [`command`]: defines the command line and dispatches each command
+//! * [`intent`], [`execution`], [`approvals`], [`vote`], [`watch`], [`tail`], [`trace`], [`policy`], [`skill`],
+//!   [`notice`], [`hold`], [`schedule`]: the operator commands
+//! * [`ask`]: calls any operation with JSON input
+//! * [`bridge`]: workers that call external tools; [`mcp`]: exposes installed skills to agents
+//! * [`user`]: manages the principals that may use the API
+//! * [`inbox`]: lists messages that intake rejected
+//! * [`log`], [`replay`], [`show`]: export, replay and display the log
+//! * [`tell`], [`account`]: the audit report of one execution
+//! * [`recording`]: files that contain part of the log
+//! * [`evidence`]: lets third parties verify that the log has not been altered
+//! * [`bench`]: benchmarks executions on this machine
+//! * [`install`], [`up`], [`demo`]: create the streams, run everything on one machine, run the demo
+//! * [`backup`]: backup and restore
+//! * [`broker`]: broker connection settings and user passwords
+//! * [`doctor`]: diagnoses problems with a control plane
+//! * [`service`]: runs the services, which are built into this binary
+//! * [`session`], [`context`], [`login`], [`api`], [`feed`]: identities and API access
+//! * [`screen`], [`failure`]: text and JSON output
 
 pub mod account;
 pub mod api;

@@ -1,5 +1,5 @@
-//! `events`. `events tail` follows the live feed. All others read the log itself, as a
-//! broker user that can do nothing else.
+//! `events`. `events tail` follows the live feed. The other subcommands read the log directly, as a read-only
+//! broker user.
 
 use std::{fs, os::fd::AsFd as _, path::PathBuf, sync::Arc};
 
@@ -15,18 +15,18 @@ use crate::{context::Context, failure::Failure, screen::count, session::Global, 
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Events {
-    /// Write the whole log as JSON lines, with every byte as it is stored
+    /// Export the entire log as JSON lines, byte for byte as stored
     Export {
-        /// Where it goes; standard output where it is left out
+        /// File to write to; defaults to standard output
         #[arg(long, value_name = "FILE")]
         output: Option<PathBuf>,
     },
-    /// Show what is stored, of the log or of a file: who did what, when, and with which inputs
+    /// Show events from the log or an exported file: who did what, when, and with which inputs
     Show(Box<show::Args>),
-    /// Tell of one execution who asked for what, by which rules it was judged, who voted on which inputs,
-    /// and what was done
+    /// Print the audit report of an execution: the request, the policies applied, the votes with their inputs, and
+    /// the results
     Account(tell::Args),
-    /// Follow what happens in the workspace, until Ctrl-C
+    /// Follow new events in the workspace until Ctrl-C
     Tail(tail::Args),
 }
 
@@ -67,17 +67,17 @@ pub async fn events(command: Events, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Opens the log of a context for reading.
+/// Opens the context's log for reading.
 pub async fn open(context: &Context) -> Result<Arc<dyn Journal>, Failure> {
     connect(&reader(context)?).await
 }
 
-/// Connection options of the broker user that only reads.
+/// Returns the connection options of the read-only broker user.
 pub fn reader(context: &Context) -> Result<ConnectOptions, Failure> {
     if context.nats_url.is_empty() {
         return Err(Failure::Usage(
-            "this context does not say where the log is: run this where the control plane runs, or `replay --from` \
-             what was exported there"
+            "this context has no broker URL: run the command on the control plane's host, or export the log \
+             there and use `replay --from`"
                 .to_owned(),
         ));
     }
@@ -106,7 +106,7 @@ pub async fn connect(options: &ConnectOptions) -> Result<Arc<dyn Journal>, Failu
     }
 }
 
-/// Distinguishes a broker that cannot be reached from one that is not set up as it has to be.
+/// Converts a connection error to a failure, distinguishing an unreachable broker from a misconfigured one.
 pub fn refused(error: ConnectError) -> Failure {
     match error {
         ConnectError::Connect { .. } => Failure::unreachable("cannot reach the log", error),

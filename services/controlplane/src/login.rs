@@ -1,6 +1,6 @@
-//! `login` and `context`: several control planes, and the user's identity at each. A context is a
-//! file that belongs to its user. The context in use is the named one, or that of a control plane
-//! in this directory, or the one that was chosen last.
+//! `login` and `context`: manage the user's credentials for several control planes. Each context is a file owned by
+//! the user. The CLI uses the context that was specified explicitly, then that of a control plane in the current
+//! directory, then the most recently selected one.
 
 use std::{
     fs,
@@ -24,53 +24,53 @@ use crate::{
     session::Global,
 };
 
-/// The only identity of a context that `login` made.
+/// The name of the only identity in a context created by `login`.
 const ME: &str = "me";
 
 #[derive(Debug, clap::Args)]
 pub struct Login {
-    /// How the context is called from now on
+    /// Name to save the context under
     name: String,
-    /// Where the control plane answers
+    /// URL of the control plane
     #[arg(long, value_name = "URL")]
     url: String,
-    /// A file that holds the token; it is read from standard input where this is left out
+    /// File that contains the token; if omitted, the token is read from standard input
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Who vouches for its certificate (PEM); the machine's authorities where it is left out
+    /// CA certificates (PEM) used to verify the server; defaults to the system's trusted CAs
     #[arg(long, value_name = "FILE")]
     ca_file: Option<PathBuf>,
-    /// A client certificate (PEM), for an ingress that requires one
+    /// Client certificate (PEM), for an ingress that requires one
     #[arg(long, value_name = "FILE")]
     cert_file: Option<PathBuf>,
-    /// The private key of the client certificate, if it is in a separate file
+    /// Private key of the client certificate, if it is in a separate file
     #[arg(long, value_name = "FILE", requires = "cert_file")]
     key_file: Option<PathBuf>,
 }
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// List the contexts
+    /// List saved contexts
     List,
-    /// Choose the one that is used where none is named
+    /// Set the default context
     Use {
-        /// As `login` called it
+        /// Context name, as given to `login`
         name: String,
     },
-    /// Forget one, and its token
+    /// Remove a context and its token
     Remove {
-        /// As `login` called it
+        /// Context name, as given to `login`
         name: String,
     },
 }
 
 pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
     if !is_name(&args.name) {
-        let what = "a name has up to 64 letters, digits, `-` and `_`";
+        let what = "a context name must be 1 to 64 letters, digits, `-` or `_`";
         return Err(Failure::Usage(format!("`{}`: {what}", args.name)));
     }
     if !args.url.starts_with("http://") && !args.url.starts_with("https://") {
-        let what = "an address begins with `https://`, or with `http://` on this machine";
+        let what = "the URL must start with `https://`, or `http://` for a local control plane";
         return Err(Failure::Usage(format!("`{}`: {what}", args.url)));
     }
     let token = token(args.token_file.as_deref())?;
@@ -82,7 +82,7 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
         cert_file: absolute(args.cert_file.as_deref())?,
         key_file: absolute(args.key_file.as_deref())?,
         nats_tls: crate::context::NatsTls::default(),
-        // The answer to the request below names the workspace.
+        // A placeholder until the response below provides the workspace.
         workspace: WorkspaceId::global(),
         streams: 1,
         identities: [].into(),
@@ -103,7 +103,7 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
     let file = kept.file(&args.name);
     if let Some(directory) = file.parent() {
         fs::create_dir_all(directory)
-            .with_context(|| format!("cannot make `{}`", directory.display()))?;
+            .with_context(|| format!("cannot create `{}`", directory.display()))?;
     }
     context
         .write(&file)
@@ -111,11 +111,11 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
     kept.choose(&args.name)?;
     global.screen().answer(&me, || {
         format!(
-            "logged in as {} of workspace {}, which may {}\ncontext {} is used from now on",
+            "logged in as {} in workspace {}, with grants: {}\ncontext {} is now the default",
             me.id,
             me.workspace,
             if me.grants.is_empty() {
-                "do nothing".to_owned()
+                "none".to_owned()
             } else {
                 me.grants.join(", ")
             },
@@ -125,15 +125,15 @@ pub async fn login(args: Login, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reads the token from a file or from standard input. Everyone on the machine could see it in an
-/// argument.
+/// Reads the token from a file or standard input. A command-line argument would be visible to every user on the
+/// machine.
 fn token(file: Option<&Path>) -> Result<String, Failure> {
     let text = if let Some(file) = file {
         fs::read_to_string(file)
             .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", file.display())))?
     } else {
         if stdin().is_terminal() {
-            eprintln!("the token, and then the end of the input (Ctrl-D):");
+            eprintln!("enter the token, then press Ctrl-D:");
         }
         let mut text = String::new();
         stdin()
@@ -158,7 +158,7 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             kept.choose(&name)?;
             let screen = global.screen();
             screen.answer(&json!({ "chosen": name }), || {
-                format!("{name} is used from now on")
+                format!("context {name} is now the default")
             });
         }
         Command::Remove { name } => {
@@ -170,7 +170,7 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             }
             let screen = global.screen();
             screen.answer(&json!({ "removed": name }), || {
-                format!("{name} is forgotten")
+                format!("removed context {name}")
             });
         }
     }
@@ -199,7 +199,7 @@ fn list(kept: &Kept, screen: Screen) {
         .collect();
     screen.answer(&json!({ "items": items }), || {
         if all.is_empty() {
-            return "there is no context: `controlplane login` makes one".to_owned();
+            return "no saved contexts: create one with `controlplane login`".to_owned();
         }
         let rows: Vec<Vec<String>> = all
             .iter()
@@ -213,6 +213,6 @@ fn list(kept: &Kept, screen: Screen) {
                 ]
             })
             .collect();
-        screen.table(&["", "name", "workspace", "who", "url"], &rows)
+        screen.table(&["", "name", "workspace", "identity", "url"], &rows)
     });
 }

@@ -1,12 +1,12 @@
-//! The `controlplane` command as a process.
+//! The entry point of the `controlplane` binary.
 
 use std::process::ExitCode;
 
 use clap::Parser as _;
 use controlplane::{command::CommandLine, service};
 
-// INVARIANT: one thread. Children die with the thread that started them (`up::child`), so that
-// thread must live as long as the process.
+// INVARIANT: single-threaded runtime. Child processes are killed when the thread that started them exits
+// (`up::child`), so that thread must live as long as the process.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     match service::called() {

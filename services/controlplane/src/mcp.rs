@@ -1,17 +1,17 @@
-//! `mcp`: lets agents call installed actions over the Model Context Protocol. Every call is an intent with
-//! a one-step plan, so policy evaluates it, approvers vote where required, and the log records it.
+//! `mcp`: lets agents call installed actions over the Model Context Protocol. Every call is an intent with a
+//! one-step plan, so policy evaluates it, approvers vote where required, and the log records it.
 //!
-//! * [`handler`]: the requests of the protocol
+//! * [`handler`]: handles MCP requests
 //! * [`catalogue`]: installed actions and their names; [`tools`] and [`schema`]: how they are listed
-//! * [`call`]: a call, from the intent to its outcome; [`result`]: the response to it
-//! * [`staleness`]: replayed results that later changes have overtaken
+//! * [`call`]: runs a call from intent to outcome; [`result`]: builds the response
+//! * [`staleness`]: detects replayed results that later changes have made stale
 //! * [`plans`]: the built-in tools
 //! * [`resources`]: resources and prompts of attached servers
-//! * [`requests`]: cancelled requests and closed sessions
-//! * [`door`]: the server over HTTP, where each caller has a token
+//! * [`requests`]: canceled requests and closed sessions
+//! * [`door`]: the HTTP endpoint, where each caller has its own token
 //!
-//! Results do not depend on the server's memory, so any replica can serve any request. Deliberately absent:
-//! a tool that votes. An agent never approves.
+//! Results do not depend on in-memory state, so any replica can serve any request. By design, there is no tool for
+//! voting: an agent never approves.
 
 pub mod call;
 pub mod catalogue;
@@ -46,29 +46,27 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Serve agents over HTTP here, each with a token of its own; standard input and output where it is
-    /// left out
+    /// Serve agents over HTTP at this address, each with its own token; defaults to standard input and output
     #[arg(long, value_name = "ADDRESS", value_parser = listen)]
     listen: Option<SocketAddr>,
     #[command(flatten)]
     encryption: Encryption,
-    /// Write the address into this file as soon as agents are served there
+    /// Write the listen address to this file once the server is ready
     #[arg(long, value_name = "FILE", env = names::ADDRESS_FILE, hide_env_values = true)]
     address_file: Option<PathBuf>,
-    /// The control plane, for a server without a context [default: the context's]
+    /// URL of the control plane, for running without a context [default: from the context]
     #[arg(long, value_name = "URL", requires = "listen")]
     url: Option<String>,
-    /// The authorities that vouch for it [default: those of this machine]
+    /// CA certificates used to verify the control plane [default: the system's trusted CAs]
     #[arg(long, value_name = "FILE", requires = "url")]
     ca_file: Option<PathBuf>,
-    /// The address that agents use, if it is not the one of the control plane
+    /// URL that agents use to reach this server, if it differs from the control plane's
     #[arg(long, value_name = "URL", requires = "listen")]
     public_url: Option<String>,
-    /// An identity provider whose tokens are taken; may be repeated
+    /// Identity provider whose tokens are accepted; may be repeated
     #[arg(long, value_name = "URL", requires = "listen")]
     identity_provider: Vec<String>,
-    /// How long a call waits for an approval before it responds that it is pending; keep it below the
-    /// client's timeout
+    /// How long a call waits for approval before it is reported as pending; keep this below the client's timeout
     #[arg(
         long,
         value_name = "SECONDS",
@@ -115,11 +113,11 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     let (transport, writing) = numbers::stdio();
     let served = Box::pin(agents.serve(transport)).await;
     let served = served.map_err(|error| {
-        Failure::Unsuccessful(format!("the client does not speak MCP: {error}"))
+        Failure::Unsuccessful(format!("the MCP handshake with the client failed: {error}"))
     })?;
     let ended = served.waiting().await;
     requests.close(&api, &SessionKey::new(&api, "")).await;
-    // A client that has gone cannot read the last responses.
+    // Ignore write errors: a disconnected client cannot read the last responses.
     let _ = writing.await;
     ended.map_err(anyhow::Error::new)?;
     Ok(())

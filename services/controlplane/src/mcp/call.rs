@@ -1,7 +1,7 @@
-//! A call: an intent, the wait for its outcome, and the record that the caller has received it.
+//! Runs a tool call: submits an intent, waits for its outcome, and records that the caller received it.
 //!
-//! A client may time out, lose a response or repeat a call. An identical call therefore joins the earlier
-//! execution until its result is collected, and is a new call after that.
+//! A client may time out, lose a response or repeat a call. An identical call therefore joins the earlier execution
+//! until its result is collected. After that, it counts as a new call.
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -53,24 +53,24 @@ pub const WAIT_S_MAX: u64 = 3600;
 /// How long a call waits for the services, or for a running plan. Most clients time out after a minute.
 const WORK_WAIT: Duration = Duration::from_secs(45);
 
-/// The pause before a feed that could not be opened is tried again.
+/// The delay before retrying a feed that could not be opened.
 const FEED_RETRY: Duration = Duration::from_millis(250);
 
-/// The argument with a caller's own idempotency key. It is accepted but not listed, because strict function
-/// calling would force a model to invent one.
+/// The argument that carries a caller-supplied idempotency key. It is accepted but not listed, because strict
+/// function calling would force a model to invent a value.
 pub const CALL_ID: &str = "_callId";
 
-/// The beginning of the text of an intent that calls one action.
+/// The text prefix of an intent that calls a single action.
 const TEXT_PREFIX: &str = "An agent calls `";
 
-/// A request, and its caller.
+/// An MCP request and its caller.
 pub struct Request {
     pub api: Api,
     pub context: RequestContext<RoleServer>,
-    /// Absent if the transport cannot tell which request a cancellation means.
+    /// `None` if the transport cannot match a cancellation to its request.
     pub session: Option<SessionKey>,
     pub requests: Arc<Requests>,
-    /// Set over HTTP. It is cancelled when the server stops.
+    /// Set only over HTTP. Canceled when the server shuts down.
     pub server_stop: Option<CancellationToken>,
     pub console_url: String,
     pub received: Instant,
@@ -86,28 +86,28 @@ pub struct Intent {
     pub patience: Patience,
 }
 
-/// What an identical request means.
+/// How a repeated, identical request is treated.
 pub enum Repetition {
-    /// It is a new request.
+    /// As a new request.
     New,
     Joins(Join),
-    /// It is the same request for ever.
+    /// As the same request, permanently, identified by this idempotency key.
     Keyed(String),
 }
 
-/// How long a request waits while the execution is being worked on.
+/// How long a request waits while the execution is running.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Patience {
     /// As long as the tool runs, like a direct call.
     Tool,
     /// Up to [`WORK_WAIT`].
     Plan,
-    /// No longer than for an approval.
+    /// No longer than it would wait for an approval.
     Brief,
 }
 
 pub enum Outcome {
-    /// The control plane did not accept the intent, for this reason.
+    /// The control plane rejected the intent for this reason.
     Rejected(String),
     /// The execution, finished or not.
     Execution {
@@ -117,7 +117,7 @@ pub enum Outcome {
 }
 
 impl Request {
-    /// Calls an action. The arguments are data, whatever their field names are.
+    /// Calls an action. The arguments are always treated as literal data, regardless of their field names.
     pub async fn call_action(
         &self,
         action: &ActionSummary,
@@ -129,7 +129,7 @@ impl Request {
         if has_plan_syntax(&inputs) {
             inputs = json!({ "$literal": inputs });
         }
-        // The draft names no version, so a call stays identical when its skill is upgraded.
+        // The draft omits the version, so that a call stays identical across skill upgrades.
         let mut draft = json!({ "steps": [{ "id": STEP, "uses": action.uses, "with": inputs }] });
         let repetition = match call_id {
             _ if action.effect == Effect::Read => Repetition::Joins(Join::IfApprovalRequired),
@@ -151,8 +151,8 @@ impl Request {
         .await
     }
 
-    /// The draft with the action's version, if a call with this key is stored in that form. Earlier releases
-    /// wrote it so.
+    /// Returns the draft pinned to the action's version, if an execution with this key is stored in that form.
+    /// Earlier releases stored drafts that way.
     async fn pinned_draft(
         &self,
         action: &ActionSummary,
@@ -216,7 +216,7 @@ impl Request {
         } else {
             Replay::No
         };
-        // A result that no later request can join needs no record.
+        // Record the collection only if a later request could join this execution.
         let is_joinable = match intent.repetition {
             Repetition::New => false,
             Repetition::Joins(Join::IfApprovalRequired) => {
@@ -233,7 +233,7 @@ impl Request {
         })
     }
 
-    /// Waits until the execution ends or the time is over. Fails if the caller has gone in the meantime.
+    /// Waits until the execution finishes or the wait times out. Fails if the caller cancels or disconnects first.
     pub async fn wait_for(
         &self,
         id: ExecutionId,
@@ -250,15 +250,15 @@ impl Request {
                 stop.run_until_cancelled(Box::pin(self.follow(id, patience, is_started)));
             followed.await.unwrap_or_else(|| {
                 let message = format!(
-                    "the server is shutting down, and execution {id} may still run. Call `wait_for_result` with \
-                     this id later."
+                    "the server is shutting down, and execution {id} may still be running. Call \
+                     `wait_for_result` with this id later."
                 );
                 Err(ErrorData::internal_error(message, None))
             })
         };
         let Some(output) = self.context.ct.run_until_cancelled(followed).await else {
             self.abandon(id, is_started).await;
-            return Err(ErrorData::internal_error("the request was cancelled", None));
+            return Err(ErrorData::internal_error("the request was canceled", None));
         };
         let output = output?;
         let record = &output.execution;
@@ -273,8 +273,8 @@ impl Request {
         Ok(output)
     }
 
-    /// Records that the caller receives this result. An unknown outcome is never collected, so that an
-    /// identical call cannot repeat the effect by accident.
+    /// Records that the caller received this result. An unknown outcome is never marked as collected, so that an
+    /// identical call cannot accidentally repeat the effect.
     pub async fn collect(&self, output: &GetOutput) {
         let record = &output.execution;
         if record.status.is_terminal()
@@ -319,7 +319,7 @@ impl Request {
             | Failure::Interrupted
             | Failure::Other(_) => {
                 let message = format!(
-                    "cannot read execution {execution_id}, which may still run: {failure}. Call \
+                    "cannot read execution {execution_id}, which may still be running: {failure}. Call \
                      `wait_for_result` with this id later."
                 );
                 ErrorData::internal_error(message, None)
@@ -332,8 +332,8 @@ impl Request {
         client.is_some_and(|client| client.supports_tasks())
     }
 
-    /// Returns whether the client will not read the response. Over HTTP, a client may cancel a request and
-    /// leave its connection open.
+    /// Returns true if the client will not read the response. Over HTTP, a client may cancel a request but leave
+    /// its connection open.
     fn is_abandoned(&self) -> bool {
         let is_cancelled = |session| self.requests.is_cancelled(session, &self.context.id);
         self.context.ct.is_cancelled() || self.session.as_ref().is_some_and(is_cancelled)
@@ -364,7 +364,7 @@ impl Request {
             let is_end = matches!(&item, Some((Item::Event(event), _)) if event.is_end());
             match item {
                 Some((Item::Progress(progress), _)) => {
-                    // A retried step begins again, but progress must increase.
+                    // A retried step restarts its progress, but the reported value must only increase.
                     let done = progress.progress.as_f64().unwrap_or_default();
                     if patience != Patience::Plan && done > reported {
                         reported = done;
@@ -391,7 +391,7 @@ impl Request {
                 }
                 None => {}
             }
-            // Payloads may have megabytes, and only the result needs them.
+            // Payloads can be megabytes in size, and only the final result needs them.
             let output = self.query(id, position.clone(), is_end).await?;
             let now = Instant::now();
             check_at = match activity(&output) {
@@ -411,18 +411,18 @@ impl Request {
         }
     }
 
-    /// Handles a request whose caller cancelled it or disconnected.
+    /// Handles a request whose caller canceled it or disconnected.
     async fn abandon(&self, id: ExecutionId, is_started: bool) {
-        // Over standard input, the cancellation or the end of the session says what happened.
+        // Over stdio, the handlers for cancellation and session close report this instead.
         let Some(stop) = &self.server_stop else {
             return;
         };
-        // Since this version of the protocol, a client cancels a request by closing its stream.
+        // From this protocol version on, a client cancels a request by closing its stream.
         let version = self.context.protocol_version();
         let is_cancel =
             version.is_some_and(|it| it.as_str() >= ProtocolVersion::V_2026_07_28.as_str());
         if is_cancel && is_started && !stop.is_cancelled() {
-            let reason = "the MCP client cancelled the call by closing its stream".to_owned();
+            let reason = "the MCP client canceled the call by closing its stream".to_owned();
             requests::log_failure(requests::cancel(&self.api, id, reason).await);
         } else {
             requests::report(&self.api, id, CallerState::Disconnected).await;
@@ -444,17 +444,17 @@ impl Request {
     }
 }
 
-/// The text of the intent that calls an action.
+/// Returns the intent text for a call to this action.
 fn text_of(action: &ActionSummary) -> String {
     format!("{TEXT_PREFIX}{}`.", action.uses)
 }
 
-/// The action, such as `shop/refund`, if the text is that of an intent that calls one.
+/// Extracts the action, such as `shop/refund`, from the text of a single-action intent.
 pub fn action_in(text: &str) -> Option<&str> {
     text.strip_prefix(TEXT_PREFIX)?.strip_suffix("`.")
 }
 
-/// The idempotency key of a request with a [`CALL_ID`]. The control plane keeps the keys of each caller apart.
+/// Returns the idempotency key of a request with a [`CALL_ID`]. The control plane scopes keys per caller.
 pub fn key(prefix: &str, request: &Value) -> Result<String, ErrorData> {
     let digest = Digest::of_json(request);
     let invalid = |error| ErrorData::invalid_params(format!("invalid arguments: {error}"), None);
@@ -465,13 +465,14 @@ fn call_key(draft: &Value, call_id: &Value) -> Result<String, ErrorData> {
     key("mcp", &json!({ "draft": draft, "callId": call_id }))
 }
 
-/// Removes the [`CALL_ID`]. Models send `null` or an empty string for a field that they do not need.
+/// Removes and returns the [`CALL_ID`]. Ignores `null` and the empty string, which models send for fields that they
+/// do not need.
 pub fn take_call_id(arguments: &mut Map<String, Value>) -> Option<Value> {
     let id = arguments.shift_remove(CALL_ID)?;
     (!id.is_null() && id != "").then_some(id)
 }
 
-/// Returns whether a plan would read any field as an instruction.
+/// Returns true if any field would be interpreted as plan syntax.
 fn has_plan_syntax(value: &Value) -> bool {
     match value {
         Value::Array(items) => items.iter().any(has_plan_syntax),
@@ -482,8 +483,8 @@ fn has_plan_syntax(value: &Value) -> bool {
     }
 }
 
-/// The messages of an execution's feed, each with the position that it has reached. A feed that cannot be
-/// opened, for example because the caller has too many, is tried again.
+/// Streams the messages of an execution's feed, each with its log position. Retries if the feed cannot be opened,
+/// for example because the caller has too many open feeds.
 fn items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Positions>)> {
     stream::unfold(Feed::with_progress(api, id), move |mut feed| async move {
         loop {
@@ -497,12 +498,12 @@ fn items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Positio
     })
 }
 
-/// What an execution is doing, as far as that decides how long a request waits.
+/// The execution's current activity, which determines how long a request waits.
 enum Activity {
     Ended,
     ToolRuns,
     ServicesWork,
-    /// It waits for approvers, a hold, a worker, its tool or a message from outside.
+    /// Waiting for approvers, a hold, a worker, its tool or an external message.
     Delayed,
 }
 

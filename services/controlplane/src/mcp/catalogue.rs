@@ -1,4 +1,4 @@
-//! Installed actions, and the names under which agents see them.
+//! Installed actions and the tool names that agents see.
 
 use std::collections::BTreeMap;
 
@@ -12,22 +12,22 @@ use rmcp::ErrorData;
 
 use crate::{api::Api, failure::Failure};
 
-/// The most actions of one page.
+/// The maximum number of actions per page.
 const PAGE: u32 = 200;
 
 /// The label of actions that were imported from an MCP server.
 const MCP: &str = "mcp";
 
-/// The longest name that every client takes.
+/// The longest tool name that all clients accept.
 const NAME_BYTES_MAX: usize = 64;
 
-/// The digits that tell names apart which would otherwise be alike.
+/// The number of digest digits appended to disambiguate names.
 const DIGITS: usize = 8;
 
-/// Stands between the skill and its action in a tool's name.
+/// The separator between the skill and the action in a tool name.
 const BETWEEN: &str = "__";
 
-/// One page of the actions of one skill, or of all.
+/// Fetches one page of actions, for one skill or for all skills.
 pub async fn page(
     api: &Api,
     skill_key: Option<SkillKey>,
@@ -53,7 +53,7 @@ async fn query(
     page.map_err(|failure| protocol_error(&failure))
 }
 
-/// The action that has this name.
+/// Finds the action with this tool name.
 pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorData> {
     let skill = skill_of(name);
     let mut cursor = None;
@@ -68,11 +68,11 @@ pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorD
     }
 }
 
-/// What was imported from MCP servers.
+/// The actions and instructions imported from MCP servers.
 #[derive(Default)]
 pub struct Attached {
     pub actions: Vec<ActionSummary>,
-    /// The instructions of each server that has some, by skill.
+    /// The servers' instructions, by skill. Servers without instructions are omitted.
     pub instructions: BTreeMap<SkillKey, String>,
 }
 
@@ -94,18 +94,17 @@ pub async fn attached(api: &Api) -> Result<Attached, ErrorData> {
     }
 }
 
-/// A failure of the API, as an error of the protocol.
+/// Converts an API failure to an MCP error.
 pub fn protocol_error(failure: &Failure) -> ErrorData {
     ErrorData::internal_error(failure.to_string(), None)
 }
 
-/// The name of an action as a tool, such as `support_refunds__refund`.
+/// Returns the tool name of an action, such as `support_refunds__refund`.
 pub fn name_of(action: &ActionSummary) -> String {
     qualified(&action.skill_key, action.action.as_str())
 }
 
-/// A name with its skill in front. If the result could also stand for another name, digits of a digest
-/// follow.
+/// Prefixes a name with its skill. Appends digest digits if the result could be ambiguous.
 pub fn qualified(skill_key: &SkillKey, name: &str) -> String {
     let skill = skill_key.as_str();
     let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
@@ -131,7 +130,7 @@ pub fn qualified(skill_key: &SkillKey, name: &str) -> String {
     format!("{kept}_{digits}")
 }
 
-/// The skill in a tool's name. `None` if any skill could have such a tool.
+/// Extracts the skill from a tool name. Returns `None` if the name does not identify the skill.
 pub fn skill_of(name: &str) -> Option<SkillKey> {
     let (skill, action) = name.split_once(BETWEEN)?;
     let has_digits = action.rsplit_once('_').is_some_and(|(_, end)| {
