@@ -1,4 +1,4 @@
-//! Files that are read again after a change, while the service runs.
+//! Files that are reloaded at runtime when they change.
 
 use std::{
     error::Error,
@@ -11,13 +11,12 @@ use std::{
 
 use tokio::time::Instant;
 
-/// The minimum time between two checks for changes. A token that is removed from a file stays valid
-/// for up to this long.
+/// The minimum interval between checks for changes. A token removed from a file stays valid for up to this long.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
-/// A value read from several files that belong together.
+/// A value loaded from a set of related files.
 pub struct Watched<T> {
-    /// The content of the files, as named in log lines.
+    /// The start of the log message for a failed reload, which continues with "as before".
     what: &'static str,
     paths: Vec<PathBuf>,
     state: Mutex<State<T>>,
@@ -26,24 +25,24 @@ pub struct Watched<T> {
 struct State<T> {
     value: Arc<T>,
     stamps: Stamps,
-    /// The state of files that were already reported as faulty. A fault is logged only once.
+    /// The stamps of the files that were last reported as invalid, so that each error is logged only once.
     refused: Option<Stamps>,
     checked: Instant,
 }
 
 type Stamps = Vec<Option<Stamp>>;
 
-/// Modification time, length and inode: together they tell a changed file from its predecessor.
+/// A file's modification time, length and inode, which together detect a change.
 type Stamp = (SystemTime, u64, u64);
 
 impl<T> Watched<T> {
-    /// Reads the files for the first time.
+    /// Performs the initial load.
     pub fn load<E>(
         what: &'static str,
         paths: Vec<PathBuf>,
         read: impl FnOnce() -> Result<T, E>,
     ) -> Result<Self, E> {
-        // The stamps are taken before the files are read, so that a change in between is noticed.
+        // Take the stamps before reading, so that a concurrent change is detected.
         let stamps = stamps(&paths);
         Ok(Self {
             what,
@@ -57,7 +56,7 @@ impl<T> Watched<T> {
         })
     }
 
-    /// A value that comes from no file and does not change.
+    /// Creates a constant value that is not backed by a file.
     pub fn fixed(value: T) -> Self {
         Self {
             what: "",
@@ -71,8 +70,8 @@ impl<T> Watched<T> {
         }
     }
 
-    /// The current content of the files. Faulty files leave the old value in place, because a
-    /// half-written file must not lock everybody out.
+    /// Returns the current value, reloading it if the files changed. If they are invalid, the previous value is
+    /// kept, because a partially written file must not lock everyone out.
     pub fn current<E: Error>(&self, read: impl FnOnce(&T) -> Result<T, E>) -> Arc<T> {
         let mut state = self.state();
         if !self.paths.is_empty() && state.checked.elapsed() >= CHECK_EVERY {
@@ -97,7 +96,7 @@ impl<T> Watched<T> {
     }
 
     fn state(&self) -> MutexGuard<'_, State<T>> {
-        // A panic cannot leave this state half-changed, so a poisoned lock is safe to use.
+        // A panic cannot leave this state partially updated, so a poisoned lock is safe to use.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,4 +1,4 @@
-//! Writing an event as the next version of its aggregate.
+//! Appends an event as the next version of its aggregate.
 
 use contracts::{
     canonical::Digest,
@@ -8,29 +8,29 @@ use tokio::time::Instant;
 
 use crate::{Journal, Unavailable, object::ObjectError, stored::Raw};
 
-/// The most events of one decision that may be stored in one commit.
+/// The maximum number of events from one decision that can be stored in one commit.
 pub const TOGETHER_MAX: usize = 8;
 
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
-    /// Another writer was first: load, fold and decide again.
-    #[error("another event is stored as `{subject}`'s version")]
+    /// Another writer appended first. Load, fold and decide again.
+    #[error("version conflict on `{subject}`: another event is already stored at this version")]
     Conflict { subject: String },
     #[error("`{subject}` has a payload of {bytes} bytes without `ce-dataref`; seal it again")]
     NotClaimChecked { subject: String, bytes: usize },
-    #[error("the payload of `{subject}` does not have the digest its `ce-dataref` names")]
+    #[error("the payload of `{subject}` does not match the digest in `ce-dataref`")]
     DigestDiffers { subject: String },
-    #[error("cannot keep the payload of `{subject}`")]
+    #[error("cannot store the payload of `{subject}`")]
     Payload {
         subject: String,
         #[source]
         source: ObjectError,
     },
-    /// The broker understood the request and refuses it. An operator has to act.
-    #[error("the broker refuses `{subject}`: {reason}")]
+    /// The broker rejected the request permanently. Requires operator action.
+    #[error("the broker rejected `{subject}`: {reason}")]
     Refused { subject: String, reason: String },
-    /// The event may or may not be stored.
-    #[error("it is not known whether `{subject}` is stored")]
+    /// The outcome is unknown: the event may have been stored.
+    #[error("cannot determine whether `{subject}` was stored")]
     Unavailable {
         subject: String,
         #[source]
@@ -38,21 +38,21 @@ pub enum AppendError {
     },
 }
 
-/// Not all of the events were stored.
+/// An error after only some of the events were stored.
 #[derive(Debug, thiserror::Error)]
-#[error("stored {stored} of the events, then failed")]
+#[error("the append failed after storing {stored} of the events")]
 pub struct AppendAllError {
-    /// The number of events before the failed one.
+    /// The number of events stored before the failure.
     pub stored: usize,
     pub source: AppendError,
 }
 
-/// Returns true if the deadline has passed, so that only the first event may still be started.
+/// Returns `true` if the deadline has passed. After that, only the first event may still be appended.
 pub(crate) fn is_over(until: Option<Instant>) -> bool {
     until.is_some_and(|until| Instant::now() > until)
 }
 
-/// [`Journal::append_all`], with a separate append for each event.
+/// Implements [`Journal::append_all`] with a separate append for each event.
 pub async fn one_by_one<J: Journal + ?Sized>(
     journal: &J,
     envelopes: &[Envelope],
@@ -71,13 +71,13 @@ pub async fn one_by_one<J: Journal + ?Sized>(
     Ok(stored)
 }
 
-/// Returns true if the message stored at a version equals the sent one, byte by byte.
+/// Returns `true` if the stored message is byte-for-byte identical to the one sent.
 pub(crate) fn is_own(stored: &Raw, sent: &Raw) -> bool {
     stored == sent
 }
 
-/// The digest of the payload if it belongs in the object store, else `None`. The writer decided this when it
-/// sealed the event, because the header is part of the hash.
+/// Returns the payload digest if the payload belongs in the object store. The writer decided this when sealing the
+/// event, because the header is covered by the hash.
 pub(crate) fn claim(envelope: &Envelope) -> Result<Option<Digest>, AppendError> {
     let subject = || envelope.subject.text();
     let Some(reference) = envelope.headers.get("ce-dataref") else {

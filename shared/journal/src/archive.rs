@@ -1,22 +1,20 @@
-//! The archive: sealed history of executions (`services/README.md`, "Archive"). This module defines the
-//! format and when a window may be archived. [`crate::jetstream::Archiver`] writes the archive, and every
-//! journal reads it.
+//! The archive: the sealed history of executions (`services/README.md`, "Archive"). This module defines the format
+//! and when a window may be archived. [`crate::jetstream::Archiver`] writes the archive, and every journal reads
+//! it.
 //!
-//! * A *window* is an aligned block of sequences in one stream of executions. Blocks are fixed, so every
-//!   archiver writes the same bytes, and several archivers can run at once without harm.
-//! * A *part* holds the events of one aggregate in one window, exactly as they are stored. It is written once
-//!   and never changes.
-//! * A *seal* lists the parts of a window. A window is archived when its seal exists and all its parts were
-//!   read back through the leader and match the log.
+//! * A *window* is an aligned block of sequences in one execution stream. The boundaries are fixed, so all
+//!   archivers write identical bytes and can safely run concurrently.
+//! * A *part* contains the events of one aggregate in one window, exactly as stored. It is immutable.
+//! * A *seal* lists the parts of a window. A window is archived once its seal exists and all its parts have been
+//!   read back from the leader and verified against the log.
 //!
-//! Every message is archived as it is stored, even a message that this version or no version at all can read.
-//! So no message can block the archive. An event that does not continue its aggregate's archived history (a
-//! repeated version, a gap, a broken chain) is kept *aside*: readers find it with the aggregate, and so
-//! detect the fault. A message whose subject names no aggregate and version is a *stray*, and only readers of
-//! the whole stream see it.
+//! Every message is archived verbatim, even if no version can decode it, so no message can block archiving. An
+//! event that does not continue its aggregate's archived history (a duplicate version, a gap or a broken chain) is
+//! set *aside*. Readers load it with the aggregate and so detect the corruption. A message whose subject has no
+//! aggregate and version is a *stray*, visible only to readers of the whole stream.
 //!
-//! * [`part`]: how the events of a window become parts
-//! * [`seal`]: the list of a window's parts, and a digest over its events
+//! * [`part`]: splits the events of a window into parts
+//! * [`seal`]: the list of a window's parts and a digest of its events
 
 use std::time::Duration;
 
@@ -27,23 +25,23 @@ use crate::Unavailable;
 pub(crate) mod part;
 pub(crate) mod seal;
 
-/// First tokens of the subjects of parts and of seals.
+/// The subject prefixes of parts and seals.
 pub(crate) const PARTS_ROOT: &str = "cp.archive";
 pub(crate) const SEALS_ROOT: &str = "cp.sealed";
 
-/// The number of sequences in one window, fixed when a log is created. An archiver holds one window in
-/// memory, and a seal lists up to this many parts in one message.
+/// The number of sequences in a window, fixed when the log is created. An archiver keeps one window in memory, and
+/// a seal lists up to this many parts in one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WindowSize(u64);
 
-/// The largest window. A purge of one such window keeps its stream busy for about 10 ms (1.2 µs per event),
-/// and a window of typical events takes about 11 MB.
+/// The maximum window size. Purging such a window blocks its stream for about 10 ms (1.2 µs per event), and a
+/// window of typical events uses about 11 MB.
 const WINDOW_EVENTS_MAX: u64 = 8_192;
 
 impl WindowSize {
     pub const USUAL: Self = Self(WINDOW_EVENTS_MAX);
 
-    /// Accepts 1 to 8,192.
+    /// Creates a window size from 1 to 8,192.
     pub const fn try_new(events: u64) -> Option<Self> {
         if events >= 1 && events <= WINDOW_EVENTS_MAX {
             Some(Self(events))
@@ -64,42 +62,43 @@ impl WindowSize {
         }
     }
 
-    /// The window that contains a sequence. Sequences count from 1.
+    /// Returns the window that contains a sequence. Sequences start at 1.
     pub const fn window_of(self, sequence: u64) -> Window {
         self.window(sequence.saturating_sub(1) / self.0)
     }
 }
 
-/// An aligned block of sequences of one stream.
+/// An aligned block of sequences in one stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Window {
-    /// Counts from 0.
+    /// The zero-based window index.
     pub index: u64,
     pub first: u64,
     pub last: u64,
 }
 
-/// The part of each stream that stays live even if it is archived: at least this many of its newest events,
-/// and all events younger than this age.
+/// The part of each stream that stays live even after it is archived: at least the newest `events` events, and all
+/// events younger than `age`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LiveWindow {
     events: u64,
     age: Duration,
 }
 
-/// The least age of a purged event. It is twice the five minutes after which no writer appends on a fold
-/// (`services/README.md`, "Appending"), because the guard of a purged version passes again.
+/// The minimum age of a purged event. It is twice the five minutes after which a fold is too stale to append on
+/// (`services/README.md`, "Appending"), because the optimistic concurrency check for a version succeeds again once
+/// that version is purged.
 pub const LIVE_AGE_MIN: Duration = Duration::from_mins(10);
 
-/// An event with this many newer events in its stream stays live only for the minimum age. Otherwise the
-/// broker's memory and the time for a purge would grow with the number of events per hour.
+/// An event followed by this many newer events in its stream stays live only for the minimum age. Otherwise broker
+/// memory and purge time would grow with the hourly event rate.
 pub const CROWDED: u64 = 1_000_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidLiveWindow {
-    #[error("at least one event has to stay live")]
+    #[error("at least one event must stay live")]
     Events,
-    #[error("events have to stay live for at least {} s", LIVE_AGE_MIN.as_secs())]
+    #[error("events must stay live for at least {} s", LIVE_AGE_MIN.as_secs())]
     Age,
 }
 
@@ -112,7 +111,7 @@ impl LiveWindow {
 
     pub fn try_new(events: u64, age: Duration) -> Result<Self, InvalidLiveWindow> {
         if events == 0 {
-            // An empty stream would look the same as a stream that is completely purged.
+            // An empty stream would be indistinguishable from a fully purged one.
             return Err(InvalidLiveWindow::Events);
         }
         if age < LIVE_AGE_MIN && cfg!(not(feature = "failpoints")) {
@@ -129,7 +128,7 @@ impl LiveWindow {
         self.age
     }
 
-    /// The age at which an event may leave the live window if `newer` events follow it.
+    /// Returns the age at which an event may leave the live window, given that `newer` events follow it.
     pub fn age_before(self, newer: u64) -> Duration {
         if newer < CROWDED {
             self.age
@@ -139,28 +138,28 @@ impl LiveWindow {
     }
 }
 
-/// Reasons why a window is not archived.
+/// Why a window could not be archived.
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {
-    /// A subject that is written only once holds other bytes. The writer was an archiver that read another
-    /// log, or a foreign process.
-    #[error("the archive holds other bytes at `{subject}` than the log gives")]
+    /// A write-once subject already has different content, written by an archiver that read a different log or by
+    /// an unrelated process.
+    #[error("the archived content at `{subject}` differs from the log")]
     Forked { subject: String },
-    /// An event is missing, so the window is not sealed, and nothing after it is purged.
+    /// An event is missing, so the window cannot be sealed and nothing after it is purged.
     #[error(
-        "`{}` has nothing at {sequence}, and it was never archived: put the stream back from a \
-         copy that has it",
+        "`{}` is missing sequence {sequence}, which was never archived: restore the stream from a backup \
+         that contains it",
         stream.name()
     )]
     Missing { stream: StreamId, sequence: u64 },
-    #[error("the archive of `{}` from {first} on is not what its stream holds: {reason}", stream.name())]
+    #[error("the archive of `{}` does not match the stream from sequence {first}: {reason}", stream.name())]
     Differs {
         stream: StreamId,
         first: u64,
         reason: String,
     },
-    /// Another archiver did this in the meantime: read the stream's state again.
-    #[error("window {index} of `{}` was archived by another archiver meanwhile", stream.name())]
+    /// Another archiver did this concurrently. Read the stream state again.
+    #[error("window {index} of `{}` was archived concurrently by another archiver", stream.name())]
     Overtaken { stream: StreamId, index: u64 },
     #[error("window {index} of `{}` is not the next to be {doing}", stream.name())]
     OutOfOrder {
@@ -172,12 +171,12 @@ pub enum ArchiveError {
     Unavailable(#[from] Unavailable),
 }
 
-/// The result of a purge: how far it went, or why it did not happen.
+/// The result of a purge: how far it progressed, or why it was skipped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Purged {
     /// The last purged sequence.
     UpTo(u64),
-    /// The events still belong to the live window.
+    /// The events are still in the live window.
     StillLive(Due),
     /// A consumer has not acknowledged the events after `floor`. `floor` is `None` if the consumer was never
     /// created.
@@ -187,12 +186,12 @@ pub enum Purged {
     },
 }
 
-/// The time when a window may be sealed.
+/// When a window may be sealed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Due {
     Now,
-    /// The number of events that must be stored first.
+    /// After this many more events are stored.
     AfterEvents(u64),
-    /// The time that must pass first, by the broker's clock.
+    /// After this much time has passed on the broker's clock.
     AfterTime(Duration),
 }

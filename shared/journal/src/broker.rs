@@ -1,10 +1,9 @@
-//! A configuration for nats-server. Each service and worker has a user with only the permissions it needs,
-//! and each caller has an account.
+//! Generates a nats-server configuration. Each service and worker gets a least-privilege user, and each caller gets
+//! an account.
 //!
-//! Permissions limit the subjects that a user publishes to, but not the reply subject that it names:
-//! `JetStream` sends its acknowledgement to any reply subject, with full rights. A caller in its own account
-//! gets every reply inside that account, whatever subject it names, and the subjects of the log do not exist
-//! there.
+//! Permissions restrict the subjects that a user publishes to, but not its reply subject: `JetStream` sends
+//! acknowledgments to any reply subject with full privileges. With a separate account, every reply to a caller
+//! stays inside that account, where the log's subjects do not exist.
 
 use std::fmt::Write as _;
 
@@ -15,11 +14,10 @@ use crate::permissions::{self, Permissions, SERVERS_QUESTION, caller_name};
 /// The failures that an acknowledged event survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Durability {
-    /// Kill -9 of any process. Data that the machine had not yet written to disk is lost if the machine
-    /// fails.
+    /// Survives `kill -9` of any process. If the machine fails, data not yet written to disk is lost.
     Process,
-    /// A power cut: every acknowledged event is fsynced. Requires nats-server 2.15 or newer; an older server
-    /// may lose some events when it removes others.
+    /// Survives power loss: every acknowledged event is fsynced. Requires nats-server 2.15 or newer, because older
+    /// servers may lose some events while removing others.
     Disk,
 }
 
@@ -33,29 +31,28 @@ pub struct User {
 
 /// A comment in the generated file, for operators who replace an older configuration.
 const NOTE: &str = "\
-# The log is in the account CONTROL_PLANE, and each caller has an account of its own.
-# Streams that were made while there was one account for all are in the folder `jetstream/$G` of the
-# store: stop the server and rename it to `jetstream/CONTROL_PLANE`. In a cluster, which keeps who has
-# which stream elsewhere too, take them over with `nats stream backup` and `nats stream restore`.
-# Of a running server a reload takes two signals before accounts that are new are answered.
-# Programs of an older version may not follow the log with this configuration, nor newer ones with an older
-# configuration, and say so: load it when you replace them.
+# The log is in the account CONTROL_PLANE, and each caller has its own account.
+# Streams created under a single-account configuration are in the store's `jetstream/$G` directory.
+# To migrate them, stop the server and rename that directory to `jetstream/CONTROL_PLANE`. A cluster also
+# records stream ownership elsewhere, so use `nats stream backup` and `nats stream restore` instead.
+# A running server needs two reload signals before requests from new accounts get responses.
+# Older programs may be unable to follow the log with this configuration, and newer programs with an older
+# one. They report an error in that case. Load this configuration when you upgrade them.
 ";
 
-/// The broker's settings for detecting a dead client. A client that was heard within the last interval is not
-/// pinged, and a client that leaves this many pings unanswered is disconnected. This takes 9 to 12 s, and
-/// calls then go to another worker. The broker's defaults take up to eight minutes.
+/// The broker's settings for detecting dead clients. A client that was active in the last interval is not pinged,
+/// and one that misses this many pings is disconnected. Detection takes 9 to 12 s, after which calls go to another
+/// worker. With the broker's defaults it takes up to eight minutes.
 const PINGS: &str = "ping_interval: \"3s\"\nping_max: 2\n";
 
-/// The account of services and workers. It holds the streams.
+/// The account for services and workers, which owns the streams.
 pub const ACCOUNT: &str = "CONTROL_PLANE";
 
-/// The broker's own account, under its default name. Servers of a cluster that use different names for it do
-/// not work together.
+/// The broker's system account, under its default name. All servers in a cluster must use the same name.
 const SYSTEM: &str = "$SYS";
 
 impl User {
-    /// The user that a principal connects as to send requests and publish intents.
+    /// Creates the user that a principal connects as to send requests and publish intents.
     pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId, password: String) -> Self {
         Self {
             name: caller_name(workspace, principal),
@@ -75,17 +72,16 @@ pub struct ServerConfig {
     pub tls: Option<ServerTls>,
     /// Users for services, workers and operators.
     pub users: Vec<User>,
-    /// Callers. Each gets an account with its own name, which imports the subjects that it may publish to.
+    /// The callers. Each gets an account of the same name, which imports the subjects that it may publish to.
     pub callers: Vec<User>,
 }
 
-/// The PEM files that encrypt the broker's connections.
+/// The PEM files for the broker's TLS configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerTls {
     pub cert_file: String,
     pub key_file: String,
-    /// The authorities for client certificates. If set, every client must show a certificate from one of
-    /// them.
+    /// The client CA certificates. If set, every client must present a certificate issued by one of them.
     pub client_ca_file: Option<String>,
 }
 
@@ -200,7 +196,7 @@ fn render_user(text: &mut String, user: &User) {
         text.push_str(" }\n");
     }
     if *allow_responses {
-        // One answer per request, for as long as a call may take.
+        // Allow one response per request, for the maximum duration of a call.
         text.push_str("          allow_responses: { max: 1, expires: \"16m\" }\n");
     }
     text.push_str("        }\n      }\n");

@@ -1,4 +1,4 @@
-//! Durable consumption: every message is delivered until it is acknowledged.
+//! Durable consumers: every message is redelivered until it is acknowledged.
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -17,34 +17,34 @@ use crate::{
     timer::Timer,
 };
 
-/// The time after which an unacknowledged message goes to another process, unless the first process reports
-/// progress. Long enough to survive a pause of the process, and short enough that a killed process is
-/// replaced within 20 s.
+/// The time after which an unacknowledged message is redelivered to another process, unless the first reports
+/// progress. Long enough to tolerate a process pause, and short enough that a killed process is replaced within 20
+/// s.
 pub const ACK_WAIT: Duration = Duration::from_secs(15);
 
-/// The number of messages per stream that this process buffers for [`Deliveries::next`]. Enough to hide the
-/// round trip to the broker, and few enough that no message waits for as long as [`ACK_WAIT`].
+/// The number of messages per stream that this process buffers for [`Deliveries::next`]. Large enough to hide
+/// broker round trips, and small enough that no message waits as long as [`ACK_WAIT`].
 pub const PREFETCH: usize = 64;
 
-/// The limit of unacknowledged messages per consumer and stream, over all processes. Delayed messages count
-/// too, so the limit is well above the number that the engines hold.
+/// The maximum number of unacknowledged messages per consumer and stream, across all processes. Delayed messages
+/// also count, so the limit is well above the number that the engines hold.
 pub const UNACKNOWLEDGED_MAX: usize = 10_000;
 
-/// The reason why a service consumes messages. It is part of the consumer's name, and the permissions of the
-/// broker's users depend on that name, so the set is closed.
+/// Why a service consumes messages. The purpose is part of the consumer name, which broker permissions refer to, so
+/// the set is fixed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Purpose {
-    /// Events that regularly make the service start new work.
+    /// Events that routinely start new work.
     Drive,
-    /// Events that start new work rarely, on request.
+    /// Events that start new work occasionally, on request.
     Asked,
-    /// Events that a run needs for a step: a verdict, or an answer to one.
+    /// Events that an execution needs for a step: a request for a verdict, or the verdict itself.
     Steps,
-    /// Events that interrupt running work. They are received even when the engine is full.
+    /// Events that interrupt running work. They are received even when the engine is at capacity.
     Control,
-    /// The service's own wake-ups.
+    /// The service's own timers.
     Timers,
-    /// Messages that others have published for the service.
+    /// Messages that external clients publish for the service.
     Inbox,
 }
 
@@ -70,10 +70,10 @@ impl Purpose {
     }
 }
 
-/// The events that wake each service, grouped by purpose. Each event has its own durable consumer in every
-/// stream that may hold it. A single consumer with several filters would be expensive: the broker would walk
-/// through every subject of the stream, block by block, while appends wait. A consumer with one filter costs
-/// the same on any stream.
+/// Returns the events that trigger a service, grouped by purpose. Each event type has its own durable consumer on
+/// every stream that may contain it. A single consumer with several filters would be expensive, because the broker
+/// would scan every subject in the stream, block by block, while blocking appends. The cost of a single-filter
+/// consumer does not depend on the stream.
 pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName])] {
     match service {
         Service::Planner => &[
@@ -95,7 +95,7 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
                 ],
             ),
             (Purpose::Steps, &[EventName::StepProposed]),
-            // Separate from the executions, so that a full engine still receives a stricter policy.
+            // Separate from executions, so that an engine at capacity still receives a stricter policy.
             (
                 Purpose::Control,
                 &[
@@ -114,8 +114,8 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
                 ],
             ),
             (Purpose::Steps, &[EventName::StepJudged]),
-            // Separate, so that a full engine still receives the events its executions wait for, such as a
-            // vote or a cancel.
+            // Separate, so that an engine at capacity still receives the events that its executions wait for, such
+            // as votes and cancellations.
             (
                 Purpose::Control,
                 &[
@@ -148,23 +148,23 @@ pub const fn wakes(service: Service) -> &'static [(Purpose, &'static [EventName]
                 &[EventName::NoticesSet, EventName::NoticeTestRequested],
             ),
         ],
-        // Everything else comes to intake from outside.
+        // All other input to intake is external.
         Service::Intake => &[(Purpose::Asked, &[EventName::ScheduleCreated])],
         // The projector follows the log without a durable consumer.
         Service::Projector => &[],
     }
 }
 
-/// The durable consumers that executions depend on, on each of their streams. An event is purged only after
-/// all of them exist and have acknowledged it. The notifier's are not among them: a control plane may have
-/// none, and the archive does not wait for one that is down.
+/// Returns the durable consumers that executions depend on, which exist on each execution stream. An event is
+/// purged only after all of them exist and have acknowledged it. The notifier's consumers are excluded, because the
+/// notifier is optional and an outage must not block archiving.
 pub fn on_executions() -> impl Iterator<Item = (Service, Purpose, EventName)> {
     on_log().filter(|(service, _, event)| {
         *service != Service::Notifier && !event.aggregate().in_catalogue()
     })
 }
 
-/// The durable consumers on the whole log, including those on the catalogue.
+/// Returns all durable consumers on the log, including those on the catalog.
 pub(crate) fn on_log() -> impl Iterator<Item = (Service, Purpose, EventName)> {
     Service::ALL.into_iter().flat_map(|service| {
         let wakes = wakes(service).iter();
@@ -179,9 +179,9 @@ pub(crate) fn on_log() -> impl Iterator<Item = (Service, Purpose, EventName)> {
 pub struct ConsumerSpec {
     pub service: Service,
     pub purpose: Purpose,
-    /// The events to receive, each from all streams that may hold it.
+    /// The event types to receive, from all streams that may contain them.
     pub events: Vec<EventName>,
-    /// True to receive the timers armed for this service.
+    /// Whether to receive the timers scheduled for this service.
     pub timers: bool,
     /// The workspace whose inbox to read.
     pub inbox: Option<WorkspaceId>,
@@ -190,7 +190,7 @@ pub struct ConsumerSpec {
 }
 
 impl ConsumerSpec {
-    /// The consumer of all events that wake a service for a purpose.
+    /// Returns the consumer for all events that trigger a service for the given purpose.
     pub fn of(service: Service, purpose: Purpose) -> Self {
         let wakes = wakes(service).iter();
         let events = wakes.filter(|(of, _)| *of == purpose);
@@ -241,13 +241,12 @@ impl ConsumerSpec {
         Self { prefetch, ..self }
     }
 
-    /// The name on the broker of a consumer of timers or of an inbox. The names of all event consumers begin
-    /// with it.
+    /// Returns the broker-side name of a timer or inbox consumer. It is also the prefix of event consumer names.
     pub fn name(&self) -> String {
         name(self.service, self.purpose)
     }
 
-    /// The name on the broker of the consumer for one event.
+    /// Returns the broker-side name of the consumer for one event type.
     pub fn name_for(&self, event: EventName) -> String {
         name_for(self.service, self.purpose, event)
     }
@@ -267,13 +266,14 @@ pub(crate) fn name(service: Service, purpose: Purpose) -> String {
 #[derive(Clone)]
 pub struct Delivery {
     pub message: Arc<Message>,
-    /// Counts from 1. A higher number means that this or another process has received the message before.
+    /// The delivery count, starting at 1. A higher value means that this or another process received the message
+    /// before.
     pub delivered: u64,
-    /// The number of messages in the same stream that this consumer had not yet delivered to any process when
-    /// this message was sent. `None` if the broker does not report it.
+    /// The number of messages in the same stream that the consumer had not yet delivered to any process when this
+    /// one was sent. `None` if the broker does not report it.
     pub pending: Option<u64>,
-    /// The instant when the broker delivered the message to this process. Its `ack_wait` runs from here,
-    /// however long the message waits in the buffer.
+    /// When the broker delivered the message to this process. Its `ack_wait` starts at this time, including any
+    /// time spent in the buffer.
     pub received: Instant,
     /// The [`crate::Journal::epoch`] of the connection that delivered it.
     pub epoch: u64,
@@ -287,7 +287,7 @@ pub enum Message {
         recorded: Recorded,
     },
     Timer(Timer),
-    /// A message from the inbox. Its content comes from outside and may be anything.
+    /// An inbox message. Its content is untrusted.
     Letter {
         sequence: u64,
         raw: Raw,
@@ -301,7 +301,7 @@ pub enum Message {
 }
 
 impl Message {
-    /// The id of the event or timer. Events that result from it name this id as their cause.
+    /// Returns the ID of the event or timer. Resulting events record this ID as their cause.
     pub fn id(&self) -> Option<EventId> {
         match self {
             Self::Event { recorded, .. } => Some(recorded.id()),
@@ -311,39 +311,38 @@ impl Message {
     }
 }
 
-/// Answers one delivery, from any task that holds it.
+/// A handle for acknowledging one delivery from any task.
 pub type Handle = Arc<dyn Acknowledge>;
 
 #[async_trait]
 pub trait Acknowledge: Send + Sync {
-    /// Marks the message as done. The acknowledgement is sent but not confirmed: if it is lost, the message
-    /// is delivered again.
+    /// Marks the message as done. The acknowledgment is not confirmed. If it is lost, the message is redelivered.
     async fn ack(&self) -> Result<(), Unavailable>;
 
     /// Reports progress, which restarts the message's `ack_wait`. Returns an error if the broker cannot have
     /// received the report.
     async fn in_progress(&self) -> Result<(), Unavailable>;
 
-    /// Gives up the message because another process has it by now. Nothing is sent to the broker for it,
-    /// neither now nor when consumption stops.
+    /// Abandons the message because another process has taken it over. Nothing is sent to the broker for it, either
+    /// now or when consumption stops.
     fn release(&self);
 
-    /// Asks the broker to deliver the message again after `delay`, to any process.
+    /// Requests redelivery to any process after `delay`.
     async fn retry_later(&self, delay: Duration) -> Result<(), Unavailable>;
 }
 
-/// Returns the current number of messages that this process has received and not answered.
+/// A function that returns how many messages this process has received but not yet acknowledged or returned.
 pub type Unanswered = Box<dyn Fn() -> usize + Send + Sync>;
 
-/// The messages of a durable consumer, merged from all its streams. If it is dropped without
-/// [`Deliveries::stop`], its unanswered messages are delivered again after `ack_wait`, as after a crash.
+/// The messages of a durable consumer, merged across its streams. If dropped without [`Deliveries::stop`],
+/// outstanding messages are redelivered after `ack_wait`, as after a crash.
 #[async_trait]
 pub trait Deliveries: Send {
-    /// Waits for the next message, even across lost connections. Safe to cancel.
+    /// Waits for the next message, even across reconnections. Cancel-safe.
     async fn next(&mut self) -> Delivery;
 
-    /// Returns a function that counts the messages that this process has received and not answered. It stays
-    /// valid later.
+    /// Returns a function that counts this process's outstanding messages. The function remains valid for later
+    /// calls.
     fn unanswered(&self) -> Unanswered;
 
     /// Stops receiving and immediately returns all unacknowledged messages to the broker, including those

@@ -1,16 +1,16 @@
-//! Faults that make the log unusable for a process. Its readiness check reports them.
+//! Failures that make the log unusable for a process, as reported by its readiness check.
 
 use contracts::position::StreamId;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// The broker cannot be reached.
+    /// The broker is unreachable.
     Unreachable,
-    /// A stream has no leader or too few replicas, or `JetStream` is off. Names the stream if it belongs to
+    /// A stream has no leader or too few replicas, or `JetStream` is disabled. Includes the stream if it is part of
     /// the log.
     Down(Option<StreamId>),
-    /// A stream stores no more messages: a disk is full, or a limit is reached.
+    /// A stream cannot store more messages because a disk is full or a limit was reached.
     Full(StreamId),
-    /// A consumer is missing and cannot be created again yet.
+    /// A consumer is missing and cannot be recreated yet.
     Unheard,
 }

@@ -1,4 +1,4 @@
-//! The events of one aggregate, and the rules that they must satisfy.
+//! The event history of an aggregate and its invariants.
 
 use contracts::{
     position::Position,
@@ -14,55 +14,55 @@ use crate::{
 /// The required freshness of a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Read {
-    /// Reads from any replica: fast, but may miss the latest events.
+    /// Reads from any replica. Fast, but may miss the latest events.
     Nearest,
-    /// Reads up to the head of the stream's leader.
+    /// Reads up to the latest event on the stream's leader.
     Confirmed,
 }
 
-/// The largest number of events in a page.
+/// The maximum number of events in a page.
 pub const PAGE_EVENTS_MAX: usize = 64;
 
 /// The payload size at which a page is full. The last event may exceed it.
 pub const PAGE_BYTES: usize = 512 * 1024;
 
-/// A part of an aggregate's history, in order.
+/// A contiguous part of an aggregate's history, in order.
 #[derive(Debug)]
 pub struct Page {
     pub events: Vec<(Position, Recorded)>,
-    /// True if the leader had no more events after these.
+    /// Whether the leader had no events after these.
     pub is_last: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    #[error("the history of `{aggregate}` does not hold together: {fault}")]
+    #[error("the history of `{aggregate}` is corrupt: {fault}")]
     Corrupt {
         aggregate: AggregateId,
         fault: Fault,
     },
-    #[error("`{subject}` cannot be read")]
+    #[error("cannot decode `{subject}`")]
     Unreadable {
         subject: String,
         #[source]
         source: Unreadable,
     },
-    /// An event from a newer version. It is valid and only needs an upgrade.
-    #[error("`{subject}` was written by a newer version: upgrade this one")]
+    /// An event written by a newer version. It is valid, but reading it requires an upgrade.
+    #[error("`{subject}` was written by a newer version: upgrade to read it")]
     Newer { subject: String },
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }
 
-/// The place where a history breaks.
+/// How and where a history is corrupt.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// Versions do not count from 1 without a gap.
+    /// The versions are not consecutive from 1.
     Hole { expected: u64, found: u64 },
-    /// An event does not name the hash of the event before it.
+    /// An event does not contain the hash of its predecessor.
     Chain { version: u64 },
-    /// A version exists twice with different events: on the leader and on a replica, in the archive and in
-    /// the live window, or twice in one stream.
+    /// Two different events have the same version: on the leader and a replica, in the archive and the live window,
+    /// or within one stream.
     Forked { version: u64 },
 }
 
@@ -70,17 +70,17 @@ impl std::fmt::Display for Fault {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Hole { expected, found } => {
-                write!(f, "version {found} stands where {expected} is due")
+                write!(f, "expected version {expected}, found {found}")
             }
             Self::Chain { version } => {
-                write!(f, "version {version} is not chained to the one before it")
+                write!(f, "the hash chain is broken at version {version}")
             }
             Self::Forked { version } => write!(f, "version {version} was written twice"),
         }
     }
 }
 
-/// Decodes the events of an aggregate. The entries are in the order of their sequences.
+/// Decodes the events of an aggregate. `entries` must be in sequence order.
 pub(crate) fn decoded(entries: Vec<Entry>) -> Result<Vec<(Position, Recorded)>, LoadError> {
     entries
         .into_iter()
@@ -97,7 +97,7 @@ pub(crate) fn decoded(entries: Vec<Entry>) -> Result<Vec<(Position, Recorded)>, 
         .collect()
 }
 
-/// INVARIANT: versions are 1 … n, and each is chained to the one before. Returns the first fault, if any.
+/// INVARIANT: versions are 1 … n, and each is chained to its predecessor. Returns the first violation, if any.
 pub fn check<'a>(events: impl IntoIterator<Item = &'a Recorded>) -> Result<(), Fault> {
     check_after(None, events)
 }
@@ -125,7 +125,7 @@ pub fn check_after<'a>(
     Ok(())
 }
 
-/// Checks that the last stored event is the one that `head` describes, if both have the same version.
+/// Checks that the last stored event matches `head`, if both have the same version.
 pub(crate) fn check_head(head: &Head, last: Option<&Recorded>) -> Result<(), Fault> {
     let stored = last.map(Recorded::head);
     if stored.is_some_and(|stored| stored.version == head.version && stored.hash != head.hash) {

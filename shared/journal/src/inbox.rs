@@ -1,5 +1,5 @@
-//! The durable inbox. Messages that others publish for intake wait on the broker until intake takes them, and
-//! refused messages are kept with the reason.
+//! The durable inbox. Messages published for intake wait in the broker until intake consumes them. Rejected
+//! messages are stored with the reason.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{
@@ -15,18 +15,18 @@ use crate::stored::Raw;
 
 const REFUSED_ROOT: &str = "cp.refused";
 
-/// The number of bytes kept of a refused payload: enough to recognise it.
+/// The number of bytes stored from a rejected payload, enough to recognize it.
 pub const KEPT_BYTES_MAX: usize = 16 * 1024;
 
-/// The number of refusals kept per sender.
+/// The number of rejections stored per sender.
 const KEPT_OF_ONE_MAX: u64 = 256;
 
-/// The number of headers kept per refusal, and the number of characters kept of each value.
+/// The number of headers stored per rejection, and the number of characters stored per value.
 const KEPT_HEADERS_MAX: usize = 64;
 const KEPT_HEADER_CHARS_MAX: usize = 256;
 
-/// The subject that a principal publishes intents to. The broker allows it no other inbox subject, so the
-/// subject proves the sender.
+/// Returns the subject that a principal publishes intents to. The broker allows it no other inbox subject, so the
+/// subject authenticates the sender.
 pub fn inbox_subject(workspace: &WorkspaceId, principal: &PrincipalId) -> String {
     format!(
         "{INBOX_ROOT}.{workspace}.{}",
@@ -34,12 +34,12 @@ pub fn inbox_subject(workspace: &WorkspaceId, principal: &PrincipalId) -> String
     )
 }
 
-/// A filter for all messages published for a workspace.
+/// Returns a filter for all messages published for a workspace.
 pub(crate) fn inbox_filter(workspace: &WorkspaceId) -> String {
     format!("{INBOX_ROOT}.{workspace}.*")
 }
 
-/// The sender of an inbox message, from its subject.
+/// Parses the sender of an inbox message from its subject.
 pub fn sender(subject: &str) -> Option<(WorkspaceId, PrincipalId)> {
     let rest = subject.strip_prefix(INBOX_ROOT)?.strip_prefix('.')?;
     let (workspace, principal) = rest.split_once('.')?;
@@ -47,14 +47,14 @@ pub fn sender(subject: &str) -> Option<(WorkspaceId, PrincipalId)> {
     Some((workspace.parse().ok()?, principal.parse().ok()?))
 }
 
-/// Returns whether the name is visible ASCII, and the value has no control characters besides tabs.
+/// Returns whether the name is visible ASCII and the value has no control characters other than tabs.
 pub fn is_valid_header(name: &str, value: &str) -> bool {
     !name.is_empty()
         && name.bytes().all(|byte| byte.is_ascii_graphic())
         && !value.contains(|letter: char| letter.is_control() && letter != '\t')
 }
 
-/// A message of the inbox that was refused.
+/// A rejected inbox message.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Refusal {
@@ -64,11 +64,11 @@ pub struct Refusal {
     pub subject: String,
     pub refused_at: Timestamp,
     pub problem: Problem,
-    /// The first 64 headers at most, with the first 256 characters of each value.
+    /// Up to the first 64 headers, each value truncated to 256 characters.
     pub headers: Vec<(String, String)>,
-    /// Base64 of at most the first 16 KiB.
+    /// Up to the first 16 KiB of the payload, in base64.
     pub payload: String,
-    /// The size of the whole payload.
+    /// The size of the full payload.
     pub payload_bytes: usize,
     pub payload_digest: Digest,
 }
@@ -92,16 +92,16 @@ impl Refusal {
         }
     }
 
-    /// The subject that stores the refusal. Refusing a message again writes to the same subject, and a new
-    /// refusal replaces an old one of the same sender only, so no sender can push out the refusals of
-    /// another.
+    /// Returns the subject that stores the rejection. Rejecting a message again writes to the same subject. A new
+    /// rejection can replace only an older one from the same sender, so senders cannot evict each other's
+    /// rejections.
     pub(crate) fn subject(&self) -> String {
         let sender = self.subject.strip_prefix(INBOX_ROOT).unwrap_or_default();
         format!("{REFUSED_ROOT}{sender}.{}", self.sequence % KEPT_OF_ONE_MAX)
     }
 }
 
-/// A filter for all refusals of a workspace.
+/// Returns a filter for all rejections in a workspace.
 pub(crate) fn refused_filter(workspace: &WorkspaceId) -> String {
     format!("{REFUSED_ROOT}.{workspace}.>")
 }

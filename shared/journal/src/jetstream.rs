@@ -1,20 +1,20 @@
-//! The log on NATS JetStream.
+//! The NATS JetStream implementation of the log.
 //!
-//! * `options`, `connect`: the address of the broker, and the reasons why a service does not start
-//! * `link`: the connection, with what its requests need: `call`, `headers`, `delivered`, `replies`, `pulse`
-//! * `settings`, `versions`: the streams that the log consists of, and what a broker can do
-//! * `journal`: the log as seen by one process
-//! * `append`: stores events, each by itself (`publish`), with others in one commit (`group`), or in a
-//!   `pipeline`; `begun` is the age of an append, and `gathering` gathers for other connections
-//! * `load`, `direct`, `archived`, `objects`: read histories, live and archived, and large payloads
-//! * `follow`, `consume`, `pushed`: readers of a stream, and durable consumers
-//! * `archiver`: seals windows of the log and purges them; `servers`: the servers' disks and versions
-//! * `inbox`: messages that are published for intake; `snapshot`: streams in files
+//! * `options`, `connect`: broker connection settings and startup errors
+//! * `link`: the connection, with request support in `call`, `headers`, `delivered`, `replies` and `pulse`
+//! * `settings`, `versions`: the log's streams and the broker's capabilities
+//! * `journal`: one process's handle to the log
+//! * `append`: stores events individually (`publish`), in a group commit (`group`) or in a `pipeline`; `begun`
+//!   tracks the age of an append, and `gathering` groups appends for other connections
+//! * `load`, `direct`, `archived`, `objects`: read live and archived histories, and large payloads
+//! * `follow`, `consume`, `pushed`: stream readers and durable consumers
+//! * `archiver`: seals and purges windows of the log; `servers`: server disk usage and versions
+//! * `inbox`: messages published for intake; `snapshot`: stream backups in files
 //! * `serve`, `caller`, `outside`, `listeners`: requests between services, callers and workers
-//! * `armed`: the timers that are armed; `spent`: the totals of limits
-//! * `time`, `turns`: the broker's clock, and processes that ask for a turn
-//! * `presence`: what the broker knows of each service
-//! * `fault`, `missing`: whether the log is usable; `visit`: a look at a broker that changes nothing
+//! * `armed`: scheduled timers; `spent`: budget totals
+//! * `time`, `turns`: the broker's clock, and turn-taking between processes
+//! * `presence`: the status of each service according to the broker
+//! * `fault`, `missing`: whether the log is usable; `visit`: read-only inspection of a broker
 
 mod append;
 mod archived;
@@ -202,7 +202,7 @@ impl Journal for JetStreamJournal {
     }
 
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
-        let doing = || format!("arm `{}`", timer.key);
+        let doing = || format!("schedule timer `{}`", timer.key);
         let now = self.time.now(&self.link).await;
         let now = now.map_err(|error| Unavailable::new(doing(), error))?;
         let schedule = format!("@at {}", now.plus_ms(timer.after_ms));
@@ -252,7 +252,7 @@ impl Journal for JetStreamJournal {
     ) -> Result<SpentTotals, Unavailable> {
         self.read_totals(workspace, ids).await.map_err(|error| {
             let refused = !error.is_transient();
-            Unavailable::new("read the totals of budgets", error).refused(refused)
+            Unavailable::new("read budget totals", error).refused(refused)
         })
     }
 
@@ -286,8 +286,8 @@ impl Journal for JetStreamJournal {
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
         let turns = turns::listen(&self.link).await?;
-        // The broker processes the messages of a connection in order. Once it answers this request, the
-        // subscription is active, and no later turn is missed.
+        // The broker processes a connection's messages in order. Once it responds to this request, the
+        // subscription is active and no later turn can be missed.
         self.ends_of(StreamId::Catalogue).await?;
         Ok(turns)
     }
@@ -303,6 +303,6 @@ impl Journal for JetStreamJournal {
 
 impl From<CallError> for ObjectError {
     fn from(error: CallError) -> Self {
-        Self::Unavailable(Unavailable::new("use the object store", error))
+        Self::Unavailable(Unavailable::new("access the object store", error))
     }
 }

@@ -1,5 +1,5 @@
-//! Codes that sign in once. Each stands for a token for a few minutes, and can be handed to a browser in a
-//! link. The process that made a code has to redeem it, because no other one knows it.
+//! Single-use sign-in codes. A code substitutes for a token for a few minutes and can be passed to a browser in a
+//! link. Only the process that created a code can redeem it, because codes are not shared.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -24,14 +24,14 @@ use crate::{
     http::{Refused, body},
 };
 
-/// The time in which a person can follow a link that was just printed.
+/// How long a sign-in link remains valid after it is printed.
 const GOOD_FOR: Duration = Duration::from_mins(10);
 
-/// The codes that were made and not used yet.
+/// The codes that have been issued but not yet redeemed.
 #[derive(Clone, Default)]
 pub struct Codes(Arc<Mutex<Vec<Unused>>>);
 
-/// A code, and the token that it stands for.
+/// An unredeemed code and its token.
 pub struct Unused {
     hash: Digest,
     token: Secret,
@@ -39,7 +39,7 @@ pub struct Unused {
 }
 
 impl Codes {
-    /// Lets `code` stand for `token`. The code has to be random, with 128 bits or more.
+    /// Registers `code` as a substitute for `token`. The code must have at least 128 random bits.
     pub fn add(&self, code: &str, token: &str) {
         self.put(Unused {
             hash: Digest::of(code.as_bytes()),
@@ -48,13 +48,12 @@ impl Codes {
         });
     }
 
-    /// Adds a code, or gives back one that was taken in vain.
+    /// Adds a code, or restores one after a failed sign-in.
     pub fn put(&self, code: Unused) {
         self.held().push(code);
     }
 
-    /// Replaces the code in a request to sign in by its token. Returns the code too, if there was one:
-    /// it is used up.
+    /// Replaces the code in a sign-in request with its token. Also returns the consumed code, if there was one.
     pub async fn redeem(&self, request: Request) -> Result<(Request, Option<Unused>), Refused> {
         let (mut parts, body) = request.into_parts();
         let mut input = body::of_stranger(&parts.headers, body).await?;
@@ -63,8 +62,8 @@ impl Codes {
             let code = self.take(code).ok_or_else(|| {
                 let minutes = GOOD_FOR.as_secs() / 60;
                 let detail = format!(
-                    "the link was used before, or is older than {minutes} minutes: sign in with a \
-                     token, or start the control plane again for a new link"
+                    "the link has already been used or is more than {minutes} minutes old: sign in with a \
+                     token, or restart the control plane to get a new link"
                 );
                 Problem::new(Code::Unauthenticated, detail)
             })?;
@@ -78,7 +77,8 @@ impl Codes {
         Ok((Request::from_parts(parts, Body::from(body)), taken))
     }
 
-    /// Compares the code with all others, even after a match, so that the time taken reveals nothing.
+    /// Removes and returns the matching code. Compares against every code even after a match, to avoid a timing
+    /// leak.
     fn take(&self, code: &str) -> Option<Unused> {
         let hash = Digest::of(code.as_bytes());
         let now = Instant::now();
@@ -91,7 +91,7 @@ impl Codes {
     }
 
     fn held(&self) -> MutexGuard<'_, Vec<Unused>> {
-        // A panic cannot leave the list half-changed.
+        // A panic cannot leave the list partially updated.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,23 +1,23 @@
-//! The cookies of a browser. No script can read them, and no other site can cause that of a session to be sent.
+//! Browser cookies. Scripts cannot read them, and the session cookie is never sent with cross-site requests.
 
 use axum::http::{HeaderMap, HeaderValue, header::COOKIE};
 use cookie::{Cookie, CookieBuilder, SameSite, time::Duration};
 
-/// The longest cookie that browsers keep, with its name (RFC 6265, section 6.1).
+/// The maximum cookie size that browsers store, including the name (RFC 6265, section 6.1).
 const BYTES_MAX: usize = 4096;
 
-/// A cookie under its two names.
+/// A cookie definition, with one name for HTTPS and one for HTTP.
 pub struct Named {
-    /// The name where connections are encrypted. Browsers take a cookie with this beginning only from
-    /// the host itself, so no other host of the domain can sign somebody in.
+    /// The name used over HTTPS. Browsers accept a cookie with this prefix only from the exact host, so other hosts
+    /// in the domain cannot sign a user in.
     encrypted: &'static str,
     plain: &'static str,
     same_site: SameSite,
-    /// `None` if the cookie lasts as long as the browser.
+    /// `None` if the cookie lasts until the browser closes.
     max_age: Option<Duration>,
 }
 
-/// The session of a browser.
+/// The session cookie.
 pub const SESSION: Named = Named {
     encrypted: "__Host-control-plane",
     plain: "control-plane",
@@ -25,7 +25,7 @@ pub const SESSION: Named = Named {
     max_age: None,
 };
 
-/// The sign-in at a provider that a browser has begun. The cookie has to come back with a redirect from there.
+/// The state of a provider sign-in in progress. The browser must send this cookie when the provider redirects back.
 pub const SIGN_IN: Named = Named {
     encrypted: "__Host-control-plane-sign-in",
     plain: "control-plane-sign-in",
@@ -33,8 +33,8 @@ pub const SIGN_IN: Named = Named {
     max_age: Some(Duration::minutes(10)),
 };
 
-/// The reason why the last sign-in failed. Unlike a query parameter, a link cannot set it, so the sign-in page
-/// can show it.
+/// Why the last sign-in failed. Unlike a query parameter, it cannot be set by a link, so it is safe to display on
+/// the sign-in page.
 pub const SIGN_IN_FAILURE: Named = Named {
     encrypted: "__Host-control-plane-sign-in-failure",
     plain: "control-plane-sign-in-failure",
@@ -44,13 +44,13 @@ pub const SIGN_IN_FAILURE: Named = Named {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a browser keeps no more than some {BYTES_MAX} bytes: set `CONTROL_PLANE_SESSION_KEY_FILE`, or ask for a \
-     token with fewer claims"
+    "the session exceeds the browser cookie limit of about {BYTES_MAX} bytes: set \
+     `CONTROL_PLANE_SESSION_KEY_FILE`, or request a token with fewer claims"
 )]
 pub struct TooLong;
 
 impl Named {
-    /// The header that gives the browser the cookie.
+    /// Builds the `Set-Cookie` header value.
     pub fn header(&self, value: &str, is_encrypted: bool) -> Result<HeaderValue, TooLong> {
         let name = if is_encrypted {
             self.encrypted
@@ -68,7 +68,7 @@ impl Named {
         Ok(header)
     }
 
-    /// The headers that remove the cookie, under whichever name the browser has it.
+    /// Builds the `Set-Cookie` header values that delete the cookie under either name.
     pub fn removals(&self, is_encrypted: bool) -> impl Iterator<Item = HeaderValue> + use<> {
         let names = [Some(self.plain), is_encrypted.then_some(self.encrypted)];
         let removals = names.into_iter().flatten().filter_map(|name| {
@@ -78,7 +78,7 @@ impl Named {
         removals.collect::<Vec<_>>().into_iter()
     }
 
-    /// The value that the browser has sent.
+    /// Returns the cookie value from the request.
     pub fn value(&self, headers: &HeaderMap) -> Option<String> {
         let found = |name: &str| {
             let sent = headers.get_all(COOKIE).iter();
@@ -100,12 +100,12 @@ impl Named {
     }
 }
 
-/// The header that gives the browser a session.
+/// Builds the `Set-Cookie` header value for a session.
 pub fn of(session: &str, is_encrypted: bool) -> Result<HeaderValue, TooLong> {
     SESSION.header(session, is_encrypted)
 }
 
-/// The token of the session that a request belongs to, or the sealed session itself.
+/// Returns the value of the session cookie: a token or an encrypted session.
 pub fn token(headers: &HeaderMap) -> Option<String> {
     SESSION.value(headers)
 }

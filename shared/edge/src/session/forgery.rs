@@ -1,6 +1,6 @@
-//! Protection against forged requests. A browser sends the cookie of a session along, whichever page has
-//! caused the request. A request that changes something therefore has to show that a page of the
-//! console has sent it. Tokens in a header need no such proof, because no browser adds them by itself.
+//! Cross-site request forgery (CSRF) protection. A browser attaches the session cookie regardless of which page
+//! initiated the request, so a state-changing request must prove that it came from the console. Tokens in a header
+//! need no such proof, because browsers never add them automatically.
 
 use axum::http::{
     HeaderMap, Method, Uri,
@@ -12,31 +12,30 @@ use contracts::problem::{Code, Problem};
 use super::cookie;
 use crate::http::single;
 
-/// The header of every such request. A page of another origin cannot send it without the consent of this
-/// service.
+/// The header required on state-changing requests. A cross-origin page cannot send it unless this service allows
+/// it.
 const CONSOLE: &str = "x-control-plane-console";
 
-/// The header in which the browser itself describes the origin of the page.
+/// The header in which the browser reports whether the request is same-origin.
 const SITE: &str = "sec-fetch-site";
 
-/// Refuses a request that changes something, if its session is all that vouches for it and it may come
-/// from a page of another site.
+/// Rejects a state-changing request that is authenticated only by a session cookie and may come from another site.
 pub fn check(method: &Method, headers: &HeaderMap) -> Result<(), Problem> {
     if method.is_safe() || headers.contains_key(AUTHORIZATION) || cookie::token(headers).is_none() {
         return Ok(());
     }
     if single(headers, CONSOLE).is_none_or(|value| value != "1") {
         return Err(refused(
-            "a session is not enough to change something: send `X-Control-Plane-Console: 1` too, or a \
-             token as `Authorization: Bearer <token>`",
+            "a session cookie alone cannot authorize changes: also send `X-Control-Plane-Console: 1`, or \
+             use `Authorization: Bearer <token>`",
         ));
     }
     refuse_other_origins(headers)
 }
 
-/// Refuses a request that says that it comes from a page of another origin.
+/// Rejects a request whose headers show that it is cross-origin.
 pub fn refuse_other_origins(headers: &HeaderMap) -> Result<(), Problem> {
-    // The browser has compared the origins itself. It knows them better than a service behind a proxy.
+    // Prefer the browser's own comparison, which is more reliable than that of a service behind a proxy.
     let is_own = match headers.get(SITE) {
         Some(site) => site == "same-origin",
         None => !headers.contains_key(ORIGIN) || is_of_host(headers).unwrap_or(false),
@@ -45,12 +44,12 @@ pub fn refuse_other_origins(headers: &HeaderMap) -> Result<(), Problem> {
         return Ok(());
     }
     Err(refused(
-        "a page of another origin has sent this: use the console at its own address. If this is its \
-         address, have the proxy before it pass on the `Host` header",
+        "cross-origin request rejected: open the console at its own URL. If you already did, configure the \
+         proxy to forward the `Host` header",
     ))
 }
 
-/// Returns whether `Origin` names the host that the request was sent to.
+/// Returns whether `Origin` matches the host that the request was sent to.
 fn is_of_host(headers: &HeaderMap) -> Option<bool> {
     let origin: Uri = single(headers, ORIGIN.as_str())?
         .to_str()

@@ -1,5 +1,5 @@
-//! Texts that a browser keeps and cannot read or change. Whichever process has the key can open them, so a
-//! session outlives a restart and is the same at every projector and intake.
+//! Authenticated encryption ("sealing") of values stored in the browser. Any process with the key can decrypt them,
+//! so a session survives restarts and works on every projector and intake.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use ring::{
@@ -10,10 +10,10 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::config::Secret;
 
-/// The least length of a key in its file: 16 random bytes in hexadecimal.
+/// The minimum key length in the file: 16 random bytes in hexadecimal.
 const CHARS_MIN: usize = 32;
 
-/// The purpose of a sealed text. A text for one purpose cannot be opened for another.
+/// The purpose of a sealed value. A value sealed for one purpose cannot be opened for another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Purpose {
     Session,
@@ -29,18 +29,18 @@ impl Purpose {
     }
 }
 
-/// The keys for sessions. The first one seals, and all of them open, so that a key can be replaced.
+/// The session keys. The first key encrypts and all keys decrypt, which allows key rotation.
 pub struct Seal(Vec<LessSafeKey>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a key for sessions has at least {CHARS_MIN} characters, one key a line: make one with \
+    "each session key must have at least {CHARS_MIN} characters, one key per line: generate one with \
      `openssl rand -hex 32`"
 )]
 pub struct TooShort;
 
 impl Seal {
-    /// Takes the keys from the lines of a file.
+    /// Parses the keys, one per line.
     pub fn of(text: &Secret) -> Result<Self, TooShort> {
         let lines = text.reveal().lines().map(str::trim);
         let lines: Vec<_> = lines.filter(|line| !line.is_empty()).collect();
@@ -51,7 +51,7 @@ impl Seal {
         keys.map(Self).ok_or(TooShort)
     }
 
-    /// Seals a value. `random` must never be the same twice.
+    /// Encrypts a value. `random` must never be reused.
     pub fn seal(
         &self,
         purpose: Purpose,
@@ -68,7 +68,7 @@ impl Seal {
         Some(URL_SAFE_NO_PAD.encode(sealed))
     }
 
-    /// Opens a text that one of the keys has sealed for this purpose.
+    /// Decrypts a value that was sealed for this purpose with any of the keys.
     pub fn open<T: DeserializeOwned>(&self, purpose: Purpose, text: &str) -> Option<T> {
         let sealed = URL_SAFE_NO_PAD.decode(text).ok()?;
         let (nonce, bytes) = sealed.split_first_chunk::<NONCE_LEN>()?;

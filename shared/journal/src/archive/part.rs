@@ -1,4 +1,4 @@
-//! Splitting the events of a window into parts.
+//! Splits the events of a window into parts.
 
 use std::{borrow::Cow, collections::HashMap};
 
@@ -14,31 +14,30 @@ use serde::{Deserialize, Serialize};
 use super::PARTS_ROOT;
 use crate::stored::{Kept, Raw};
 
-/// The format of a part: its events one after the other, compressed together (LZ4). This halves the data that
-/// a broker reads when it restarts after a kill. If the stream were compressed instead, the broker would have
-/// to decompress it during that restart.
+/// The current part format: a sequence of events compressed together with LZ4. This halves the data that a broker
+/// reads when restarting after a kill. Stream-level compression would instead make the broker decompress everything
+/// during that restart.
 const FORMAT: u32 = 2;
 
-/// The older format without compression. The archive may still hold such parts.
+/// The older, uncompressed format. The archive may still contain such parts.
 const FORMAT_PLAIN: u32 = 1;
 
-/// The largest part in bytes before compression, half of the broker's message limit. A larger event becomes a
-/// part of its own.
+/// The maximum uncompressed size of a part: half the broker's message limit. A larger event gets its own part.
 const PART_BYTES_MAX: usize = 512 * 1024;
 
-/// More than any broker accepts as one message.
+/// A bound on the decompressed size, larger than any message that a broker accepts.
 const EVENTS_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// The bytes of a part besides its events.
+/// The size of a part excluding its events.
 const PART_FRAME_BYTES: usize = 32;
 
-/// Used in place of a workspace id. No workspace id can have this form.
+/// The token used in place of a workspace ID for strays. It is not a valid workspace ID.
 const STRAYS: &str = "_stray";
 
 #[derive(Serialize, Deserialize)]
 struct WrittenPart {
     format: u32,
-    /// The size of the events in bytes before compression.
+    /// The uncompressed size of the events, in bytes.
     length: usize,
     events: Bytes,
 }
@@ -47,7 +46,7 @@ struct WrittenPart {
 #[serde(rename_all = "camelCase")]
 struct WrittenEvent<'a> {
     sequence: u64,
-    /// Milliseconds since 1970.
+    /// Unix time in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     stored_at: Option<i64>,
     subject: Cow<'a, str>,
@@ -83,17 +82,17 @@ impl From<WrittenEvent<'_>> for Kept {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InvalidPart {
-    #[error("it is not a part of the archive")]
+    #[error("malformed archive part")]
     Shape(#[from] rmp_serde::decode::Error),
-    #[error("it has format {0}, and this version knows {FORMAT}: upgrade")]
+    #[error("the part has format {0}, but this version supports only up to {FORMAT}: upgrade")]
     Newer(u32),
-    #[error("its events cannot be decompressed")]
+    #[error("cannot decompress the part's events")]
     Compressed(#[from] lz4_flex::block::DecompressError),
-    #[error("its events would have {0} bytes")]
+    #[error("the part is too large: {0} bytes when decompressed")]
     TooLarge(usize),
 }
 
-/// The events of a part, in the order of their sequences.
+/// Decodes the events of a part, in sequence order.
 pub(crate) fn events_of(bytes: &[u8]) -> Result<Vec<Kept>, InvalidPart> {
     #[derive(Deserialize)]
     struct Format {
@@ -120,8 +119,8 @@ pub(crate) fn events_of(bytes: &[u8]) -> Result<Vec<Kept>, InvalidPart> {
     Ok(events.into_iter().map(Kept::from).collect())
 }
 
-/// Returns true if two parts hold the same events. Their bytes may differ, because another version may encode
-/// them differently.
+/// Returns `true` if two parts contain the same events. Their bytes may differ, because versions may encode them
+/// differently.
 pub(crate) fn is_same(one: &[u8], other: &[u8]) -> bool {
     one == other
         || matches!((events_of(one), events_of(other)), (Ok(one), Ok(other)) if one == other)
@@ -136,7 +135,7 @@ pub(crate) struct Part {
     pub bytes: Bytes,
 }
 
-/// The last archived event of an aggregate, as the hash chain refers to it.
+/// The version and hash of an aggregate's last archived event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Link {
     version: u64,
@@ -144,7 +143,7 @@ pub(crate) struct Link {
 }
 
 impl Link {
-    /// The link for an event, or `None` if its subject names no version.
+    /// Returns the link for an event, or `None` if its subject has no version.
     pub fn of(raw: &Raw) -> Option<Self> {
         let (_, version) = placed(&raw.subject)?;
         Some(Self {
@@ -168,13 +167,13 @@ impl Link {
 #[derive(Debug)]
 pub(crate) struct Group {
     stream: StreamId,
-    /// The common prefix of the aggregate's subjects; `None` for strays.
+    /// The common prefix of the aggregate's subjects, or `None` for strays.
     prefix: Option<String>,
     events: Vec<Kept>,
 }
 
 impl Group {
-    /// The groups of a window, in the order of their first events.
+    /// Groups the events of a window, ordered by each group's first event.
     pub fn all(stream: StreamId, events: Vec<Kept>) -> Vec<Self> {
         let mut groups: Vec<Self> = Vec::new();
         let mut known: HashMap<Option<String>, usize> = HashMap::new();
@@ -196,7 +195,7 @@ impl Group {
         groups
     }
 
-    /// A filter for the archived parts of the aggregate's history. `None` if the history begins in this
+    /// Returns a filter for the archived parts of the aggregate's history, or `None` if the history starts in this
     /// window.
     pub fn continues(&self) -> Option<String> {
         let first = self.events.first()?;
@@ -241,18 +240,18 @@ impl Group {
     }
 }
 
-/// An upper bound for the encoded size of an event, including the type and length markers of `MessagePack`.
+/// Returns an upper bound on the encoded size of an event, including `MessagePack` type and length markers.
 fn written_max(event: &Kept) -> usize {
     const FIELDS: usize = 100;
     const HEADER: usize = 16;
     FIELDS + event.raw.headers.len() * HEADER + event.raw.bytes()
 }
 
-/// Fills parts one after the other, each up to its size limit.
+/// Splits the events into parts, filling each up to the size limit.
 fn split(events: &[&Kept], name: impl Fn(&Kept) -> String) -> Vec<Part> {
     let most: usize = events.iter().copied().map(written_max).sum();
     if most + PART_FRAME_BYTES <= PART_BYTES_MAX {
-        // The usual case.
+        // Fast path: all events fit in one part.
         return part(events, name).into_iter().collect();
     }
     let mut parts = Vec::new();
@@ -290,25 +289,25 @@ fn part(events: &[&Kept], name: impl Fn(&Kept) -> String) -> Option<Part> {
 
 #[expect(
     clippy::expect_used,
-    reason = "texts, numbers and bytes can be written as MessagePack, into memory"
+    reason = "encoding strings, numbers and bytes as MessagePack in memory cannot fail"
 )]
 pub(super) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    rmp_serde::to_vec_named(value).expect("plain data are written into memory")
+    rmp_serde::to_vec_named(value).expect("encoding plain data in memory cannot fail")
 }
 
 fn version_of(event: &Kept) -> u64 {
     placed(&event.raw.subject).map_or(0, |(_, version)| version)
 }
 
-/// The aggregate's subject prefix and the version, from an event's subject. Also works for events that this
-/// version does not know. `None` if the subject does not have this form.
+/// Parses the aggregate prefix and version from an event subject, including for unknown event types. Returns `None`
+/// if the subject has a different form.
 pub(crate) fn placed(subject: &str) -> Option<(&str, u64)> {
     let mut dots = subject.match_indices('.').map(|(index, _)| index);
     let end = dots.nth(4)?;
     let version_end = dots.next()?;
     let (prefix, text) = (subject.get(..end)?, subject.get(end + 1..version_end)?);
     let version: u64 = text.parse().ok()?;
-    // Each version has exactly one valid spelling.
+    // Accept only the canonical representation of a version.
     let is_its_spelling = version > 0 && version.to_string() == text;
     is_its_spelling.then_some((prefix, version))
 }
@@ -318,18 +317,18 @@ fn archived_prefix(prefix: &str) -> String {
     format!("{PARTS_ROOT}{rest}")
 }
 
-/// The existing parts of an aggregate, by the versions of their first events.
+/// The existing parts of an aggregate, identified by the version of their first event.
 #[derive(Debug, Default)]
 pub(crate) struct Names {
     prefix: String,
-    /// Parts that form the continuous history, in order.
+    /// The parts that form the contiguous history, in order.
     history: Vec<u64>,
     /// Parts that do not continue the history, with the sequences of their first events.
     aside: Vec<(u64, u64)>,
 }
 
 impl Names {
-    /// A filter for all parts of an aggregate.
+    /// Returns a filter for all parts of an aggregate.
     pub fn filter(aggregate: &AggregateId) -> String {
         format!("{}.>", archived_prefix(aggregate.prefix()))
     }
@@ -362,7 +361,7 @@ impl Names {
         self.history.is_empty() && self.aside.is_empty()
     }
 
-    /// Returns true if there are parts that do not continue the history.
+    /// Returns `true` if any part does not continue the history.
     pub fn is_broken(&self) -> bool {
         !self.aside.is_empty()
     }
@@ -378,7 +377,7 @@ impl Names {
         versions.map(|version| format!("{}.{version}", self.prefix))
     }
 
-    /// The parts of the history, starting with the one that holds `version`.
+    /// Returns the parts of the history, starting with the one that contains `version`.
     pub fn beginning_with(&self, version: u64) -> Vec<String> {
         let later = self.history.iter().filter(|first| **first > version);
         let skipped = (self.history.len() - later.count()).saturating_sub(1);

@@ -1,4 +1,4 @@
-//! The list of a window's parts.
+//! Seals, which list the parts of a window.
 
 use bytes::Bytes;
 use contracts::{canonical::Digest, position::StreamId};
@@ -6,15 +6,16 @@ use serde::{Deserialize, Serialize};
 
 use super::{SEALS_ROOT, Window};
 
-/// The format number, so that a later version can change the format.
+/// The format version, which allows future changes.
 const FORMAT: u32 = 1;
 
-/// The position of a part and the sequences it spans. Events of other aggregates may lie between them.
+/// The position of a part and the range of sequences that it covers. The range may also include events of other
+/// aggregates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Span {
     pub first: u64,
     pub last: u64,
-    /// The sequence in the archive.
+    /// The part's sequence in the archive.
     pub at: u64,
 }
 
@@ -22,7 +23,7 @@ pub(crate) struct Span {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Seal {
     pub events: u64,
-    /// Sorted by their first events.
+    /// The parts, sorted by first event.
     pub parts: Vec<Span>,
     pub digest: Digest,
 }
@@ -34,18 +35,18 @@ struct Written {
     first: u64,
     last: u64,
     events: u64,
-    /// The parts, each with its sequence in the archive, then its first and last sequence in the log.
+    /// For each part: its sequence in the archive, then its first and last sequence in the log.
     parts: Vec<(u64, u64, u64)>,
     digest: Digest,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum InvalidSeal {
-    #[error("it is not a seal")]
+    #[error("malformed seal")]
     Shape(#[from] rmp_serde::decode::Error),
-    #[error("it has format {0}, and this version knows {FORMAT}: upgrade")]
+    #[error("the seal has format {0}, but this version supports only up to {FORMAT}: upgrade")]
     Newer(u32),
-    #[error("it is of other sequences than its subject says")]
+    #[error("the seal's sequence range does not match its subject")]
     Other,
 }
 
@@ -54,12 +55,12 @@ impl Seal {
         format!("{SEALS_ROOT}.{}.{}", stream.name(), window.index)
     }
 
-    /// A filter for all seals of a stream.
+    /// Returns a filter for all seals of a stream.
     pub fn filter(stream: StreamId) -> String {
         format!("{SEALS_ROOT}.{}.*", stream.name())
     }
 
-    /// The index of a seal's window, taken from the seal's subject.
+    /// Parses the window index from a seal's subject.
     pub fn index_of(subject: &str) -> Option<u64> {
         subject.rsplit('.').next()?.parse().ok()
     }
@@ -107,7 +108,7 @@ impl Seal {
     }
 }
 
-/// The digest over the hashes of a window's events, in the order of their sequences.
+/// Computes the digest of a window's event hashes, in sequence order.
 pub(crate) fn digest<'a>(hashes: impl IntoIterator<Item = &'a Digest>) -> Digest {
     let bytes: Vec<u8> = hashes
         .into_iter()
