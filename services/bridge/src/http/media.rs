@@ -32,13 +32,13 @@ impl Media {
     }
 }
 
-/// A media type in lower case, without parameters.
+/// Returns a media type in lower case, without parameters.
 pub fn essence(media_type: &str) -> String {
     let essence = media_type.split(';').next().unwrap_or_default();
     essence.trim().to_ascii_lowercase()
 }
 
-/// The `charset` parameter in lower case.
+/// Returns the `charset` parameter in lower case.
 pub fn charset(media_type: &str) -> Option<String> {
     media_type.split(';').skip(1).find_map(|parameter| {
         let (name, value) = parameter.split_once('=')?;

@@ -20,7 +20,7 @@ const QUOTED_CHARS_MAX: usize = 600;
 
 /// The reason why a request got no response.
 pub enum Unanswered {
-    /// There was no connection or no credential, so the request can be sent later.
+    /// No connection or credential was available, so the request can be retried later.
     Unreachable(Failure),
     Failed(Failure),
 }
@@ -80,7 +80,7 @@ pub fn of_response(
         _ if status.is_server_error() => Failure::in_doubt("API_FAILED", message),
         _ if status.is_redirection() => {
             let target = secrets.mask(received.header(&LOCATION).unwrap_or_default());
-            // The query of a download link may be a credential of its own.
+            // The query string of a download link may itself be a credential.
             let target = target.split('?').next().unwrap_or_default();
             let remedy = if is_sign_in(target) {
                 "it appears to be a sign-in page, so check the credentials"
@@ -99,7 +99,7 @@ pub fn of_response(
     Reply::Error(failure).into()
 }
 
-/// Whether a status completes the step. 303 after a write points to the result of that write, unless an
+/// Returns whether a response completes the step. A 303 after a write points to the result of that write, unless an
 /// authentication proxy sent it.
 pub fn is_result(received: &Received, action: &HttpAction) -> bool {
     let status = received.status;
@@ -142,7 +142,7 @@ fn is_sign_in(location: &str) -> bool {
         .any(|word| WORDS.contains(&word))
 }
 
-/// A rejection with the whole response, which the message only quotes.
+/// Builds a rejection that includes the full response, of which the message quotes only the start.
 fn rejection(failure: Failure, output: Option<&Value>) -> Response {
     let response = Response::from(Reply::Error(failure));
     let Some(output) = output else {

@@ -29,7 +29,7 @@ pub const BODY: &str = "body";
 /// The input that selects the body's format, if an operation has several.
 pub const MEDIA_TYPE: &str = "bodyMediaType";
 
-/// The method of an operation, or `None` if it is invalid.
+/// Returns the method of an operation, or `None` if it is invalid.
 pub fn method(action: &HttpAction) -> Option<Method> {
     Method::from_bytes(action.method.to_ascii_uppercase().as_bytes()).ok()
 }
@@ -52,7 +52,7 @@ pub fn of(
         }
         *request.body_mut() = Some(content.bytes.into());
     }
-    // Some servers respond with 411 to these methods unless the length is stated.
+    // Some servers respond to these methods with 411 unless `Content-Length` is set.
     let expects_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
     let bytes = request.body().and_then(reqwest::Body::as_bytes);
     if expects_body && bytes.is_none_or(<[u8]>::is_empty) {
@@ -75,7 +75,7 @@ fn url(base: &Url, routes: &Routes, action: &HttpAction, inputs: &Value) -> Resu
     for (input, parameter, value) in parameters(action, inputs, Place::Path) {
         let Parameter { name, encoding, .. } = parameter;
         let text = style::expanded(name, &value, encoding, Escape::Reserved).unwrap_or_default();
-        // An empty segment or one of dots would address another resource, however it is encoded.
+        // An empty or all-dots segment would address another resource, however it is encoded.
         if text.chars().all(|c| c == '.') {
             return Err(format!(
                 "`{input}` is `{text}`, which is not a valid path segment"
@@ -138,8 +138,8 @@ fn set(headers: &mut HeaderMap, name: &str, value: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The parameters in one location, with their values. An absent value is null, and the value of a
-/// parameter with a JSON media type is its JSON text.
+/// Returns the parameters in one location with their values. An absent value is null, and a parameter with a JSON
+/// media type is serialized as JSON.
 fn parameters<'a>(
     action: &'a HttpAction,
     inputs: &'a Value,

@@ -49,8 +49,8 @@ struct Builder<'a, 'b> {
     inputs: Inputs,
 }
 
-/// Describes the inputs. Parameters that `server` supplies as credentials, and those named in
-/// `omitted`, are not inputs.
+/// Describes the inputs of an operation. Excludes parameters that `server` supplies as credentials and those listed
+/// in `omitted`.
 pub fn describe<'a>(
     operation: &Operation<'a>,
     translator: &mut Translator<'a>,
@@ -132,7 +132,7 @@ impl<'a> Builder<'a, '_> {
     }
 
     fn add(&mut self, parameter: Parameter, schema: Value, is_required: bool) {
-        // Plans read a field that starts with `$` as an expression, so `$filter` becomes `filter`.
+        // Plans treat a field that starts with `$` as an expression, so `$filter` becomes `filter`.
         let mut input = parameter.name.trim_start_matches('$').to_owned();
         while ["", BODY, MEDIA_TYPE].contains(&input.as_str())
             || self.properties.contains_key(&input)
@@ -147,7 +147,8 @@ impl<'a> Builder<'a, '_> {
     }
 
     fn body(&mut self, body: Node<'a>, mut content: Vec<Content<'a>>) -> Result<(), String> {
-        // An XML or other rendering of an object adds nothing if the object can be sent as it is.
+        // An XML or other raw representation of an object is redundant if the object can be sent as structured
+        // data.
         let is_structured = |(name, schema, _): &Content| media_of(name, *schema).0 != Media::Raw;
         if content.iter().any(is_structured) {
             content.retain(|it| is_structured(it) || !it.1.is_some_and(is_object));
@@ -272,7 +273,9 @@ impl<'a> Builder<'a, '_> {
         for name in placeholders.filter_map(|rest| Some(rest.split_once('}')?.0)) {
             let mut declared = self.inputs.parameters.values();
             if !declared.any(|it| it.place == Place::Path && it.name == name) {
-                let note = format!("the path parameter `{name}` is undeclared, so it is a string");
+                let note = format!(
+                    "the path parameter `{name}` is not declared, so it is treated as a string"
+                );
                 self.needs.notes.insert(note);
                 let parameter = Parameter {
                     place: Place::Path,
@@ -306,7 +309,8 @@ impl<'a> Builder<'a, '_> {
     }
 }
 
-/// How a declared media type is sent. A range such as `*/*` is JSON unless it describes bytes.
+/// Determines how a declared media type is sent. A range such as `*/*` is sent as JSON unless its schema describes
+/// binary data.
 fn media_of<'n>(name: &'n str, schema: Option<Node<'_>>) -> (Media, &'n str) {
     let is_range = matches!(name, "*/*" | "application/*");
     if name == "application/*+json" || (is_range && !schema.is_some_and(schemas::is_file)) {
@@ -322,7 +326,7 @@ fn is_object(schema: Node<'_>) -> bool {
     })
 }
 
-/// Whether a form permits no fields. Some documents declare such a form for every `GET`.
+/// Returns whether a form allows no fields. Some documents declare such a form for every `GET`.
 fn is_empty_form(media: Media, schema: Node<'_>) -> bool {
     media == Media::Form
         && schema.flag("additionalProperties") == Some(false)
@@ -339,7 +343,7 @@ fn described(mut schema: Value, owner: Node<'_>) -> Value {
     schema
 }
 
-/// The serialization of an OpenAPI 3 parameter or form field.
+/// Returns the serialization of an OpenAPI 3 parameter or form field.
 fn encoding(node: Node<'_>) -> Result<Encoding, String> {
     let style = node.text("style").map(|style| {
         serde_json::from_value(style.into()).map_err(|_| format!("unknown style `{style}`"))
@@ -352,7 +356,7 @@ fn encoding(node: Node<'_>) -> Result<Encoding, String> {
     })
 }
 
-/// The serialization of a Swagger 2.0 parameter. Arrays are comma-separated by default.
+/// Returns the serialization of a Swagger 2.0 parameter. Arrays are comma-separated by default.
 fn collection_format(node: Node<'_>, place: Place) -> Encoding {
     let style = match node.text("collectionFormat") {
         _ if node.text("type") != Some("array") => return Encoding::default(),

@@ -1,4 +1,4 @@
-//! Lists the operations of a document, and names them.
+//! Lists the operations of a document and assigns their action names.
 
 use std::collections::HashSet;
 
@@ -11,7 +11,7 @@ const METHODS: [&str; 8] = [
     "get", "put", "post", "delete", "options", "head", "patch", "trace",
 ];
 
-/// The characters of a long name that are kept before its digest, which makes 64 in total.
+/// The length of the prefix kept from a long name. With the digest suffix, the name has 64 characters.
 const KEPT_CHARS: usize = 55;
 const DIGEST_CHARS: usize = 8;
 
@@ -25,12 +25,12 @@ pub struct Operation<'a> {
     pub node: Node<'a>,
 }
 
-/// The operations in document order, and the entries that cannot be read.
+/// Returns the operations in document order, and the entries that cannot be read.
 pub fn list(root: Node<'_>) -> (Vec<Operation<'_>>, Vec<LeftOut>) {
     let (mut operations, mut skipped) = (Vec::new(), Vec::new());
     let mut skip = |name: String, reason: String| skipped.push(LeftOut { name, reason });
     for (name, _) in root.entries("webhooks") {
-        let reason = "it is a webhook, which the API sends instead of receiving";
+        let reason = "it is a webhook, which the API sends rather than receives";
         skip(name.to_owned(), reason.to_owned());
     }
     for section in ["paths", "x-ms-paths"] {
@@ -69,8 +69,8 @@ pub fn list(root: Node<'_>) -> (Vec<Operation<'_>>, Vec<LeftOut>) {
     (operations, skipped)
 }
 
-/// Assigns each operation a distinct action name. A name that is too long or already taken ends in
-/// a digest of the method and path, so it is the same in every import.
+/// Assigns each operation a unique action name. A name that is too long or already taken gets a digest of the
+/// method and path as a suffix, so it is stable across imports.
 pub fn names(operations: &[Operation<'_>]) -> Vec<Option<ActionName>> {
     let mut taken = HashSet::new();
     let name = |operation: &Operation<'_>| {
@@ -86,12 +86,13 @@ pub fn names(operations: &[Operation<'_>]) -> Vec<Option<ActionName>> {
 }
 
 impl<'a> Operation<'a> {
-    /// The method and path: `GET /orders`.
+    /// Returns the method and path: `GET /orders`.
     pub fn route(&self) -> String {
         route(self.method, self.path)
     }
 
-    /// The route with the values that its parameters accept: `GET /commits/{id:integer}.{format=diff,patch}`.
+    /// Returns the route with the values that its parameters accept: `GET
+    /// /commits/{id:integer}.{format=diff,patch}`.
     pub fn typed_route(&self) -> String {
         let parameters = self.parameters().unwrap_or_default().into_iter();
         let in_path = parameters.filter(|it| it.text("in") == Some("path"));
@@ -123,7 +124,8 @@ impl<'a> Operation<'a> {
         self.root.get("openapi").is_none()
     }
 
-    /// The parameters of the path and of the operation, which overrides those of the same name.
+    /// Returns the parameters of the path and the operation. Operation parameters override path-level ones with the
+    /// same name.
     pub fn parameters(&self) -> Result<Vec<Node<'a>>, String> {
         let mut all: Vec<Node<'a>> = Vec::new();
         self.item.section("parameters")?;
@@ -138,7 +140,7 @@ impl<'a> Operation<'a> {
         Ok(all)
     }
 
-    /// The `consumes` or `produces` list of Swagger 2.0.
+    /// Returns the `consumes` or `produces` list of Swagger 2.0.
     pub fn media_types(&self, field: &str) -> Vec<&'a str> {
         let owner = self.node.get(field).map_or(self.root, |_| self.node);
         let listed = owner.items(field);
@@ -150,7 +152,7 @@ fn route(method: &str, path: &str) -> String {
     format!("{} {path}", method.to_ascii_uppercase())
 }
 
-/// A name for an operation without an id: `get_orders_id` for `GET /orders/{id}`.
+/// Derives a name for an operation without an ID: `get_orders_id` for `GET /orders/{id}`.
 fn derived_id(method: &str, path: &str) -> String {
     let words = path.split(|c: char| !c.is_ascii_alphanumeric());
     let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();

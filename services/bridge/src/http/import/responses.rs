@@ -1,8 +1,8 @@
 //! The output schema of an operation, and the responses that it accepts.
 //!
-//! The schema is an outline: types, fields, required fields and enumerations, down to the depth that
-//! fits a size limit. In large APIs the complete schema of one response references nearly all
-//! others. The response itself is never shortened.
+//! The schema is an outline of types, fields, required fields and enumerations, as deep as a size limit allows. In
+//! large APIs, the complete schema of one response references nearly all the others. The response itself is never
+//! truncated.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -19,21 +19,21 @@ use crate::{
     http::media::{self, Media},
 };
 
-/// The deepest level of fields, and the most schemas, that an outline contains.
+/// The maximum field depth and the maximum number of schemas in an outline.
 const LEVELS_MAX: usize = 5;
 const SCHEMAS_MAX: usize = 150;
 
-/// The deepest nesting of schemas, including references and compositions.
+/// The maximum nesting depth of schemas, including references and compositions.
 const NESTING_MAX: usize = 16;
 
-/// The longest enumeration that an outline repeats.
+/// The maximum number of enumeration values that an outline includes.
 const ENUM_VALUES_MAX: usize = 20;
 
-/// Outlines by schema, because operations share their responses.
+/// A cache of outlines by schema, because operations share their responses.
 #[derive(Default)]
 pub struct Outlines(HashMap<usize, Value>);
 
-/// The output schema and response format of an operation.
+/// Returns the output schema and response format of an operation.
 pub fn describe(
     operation: &Operation<'_>,
     outlines: &mut Outlines,
@@ -91,7 +91,7 @@ pub fn describe(
     (output, format)
 }
 
-/// Returns whether a successful response is declared as a file, or only in other formats than JSON.
+/// Returns whether a successful response is declared as a file, or only in formats other than JSON.
 pub fn is_download(operation: &Operation<'_>) -> bool {
     let responses = operation.node.entries("responses");
     let successes = responses.filter(|(status, _)| status.starts_with('2'));
@@ -105,7 +105,7 @@ pub fn is_download(operation: &Operation<'_>) -> bool {
     })
 }
 
-/// The media types of a response with their schemas.
+/// Returns the media types of a response with their schemas.
 fn content<'a>(operation: &Operation<'a>, response: Node<'a>) -> Vec<(&'a str, Option<Node<'a>>)> {
     if !operation.is_swagger() {
         let content = response.entries("content");
@@ -126,7 +126,7 @@ impl Outlines {
         let schema = target.unwrap_or(schema);
         let outline = self.0.entry(schema.id()).or_insert_with(|| {
             let fitting = (0..=LEVELS_MAX).map_while(|levels| {
-                // The top-level fields are worth more space than those below them.
+                // Top-level fields get a larger budget than nested ones.
                 let mut budget = SCHEMAS_MAX * if levels == 1 { 4 } else { 1 };
                 outline(schema, levels, 0, &mut budget)
             });
@@ -136,7 +136,7 @@ impl Outlines {
     }
 }
 
-/// The outline down to a number of levels, or `None` if it exceeds the budget.
+/// Returns the outline to a depth of `levels`, or `None` if it exceeds the budget.
 fn outline(node: Node<'_>, levels: usize, nesting: usize, budget: &mut usize) -> Option<Value> {
     *budget = budget.checked_sub(1)?;
     let mut schema = Map::new();

@@ -1,8 +1,8 @@
-//! Translates the input schemas of Swagger 2.0, OpenAPI 3.0 and 3.1 to self-contained JSON Schema
-//! 2020-12. Each dialect is recognised by its form, because real documents mix them.
+//! Translates the input schemas of Swagger 2.0, OpenAPI 3.0 and 3.1 to self-contained JSON Schema 2020-12. Each
+//! dialect is recognized by its syntax, because real documents mix them.
 //!
-//! A translation never rejects what the API accepts. A constraint that cannot be kept is left to
-//! the API and reported in a note.
+//! A translated schema never rejects what the API accepts. A constraint that cannot be preserved is left for the
+//! API to validate and is reported in a note.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque},
@@ -17,15 +17,15 @@ use super::{
 };
 use crate::proposal::{Size, shortened};
 
-/// The deepest nesting of subschemas, not counting references. A manifest has at most 64 levels,
-/// and a subschema takes up to four.
+/// The maximum nesting depth of subschemas, not counting references. A manifest has at most 64 levels, and a
+/// subschema takes up to four.
 const DEPTH_MAX: usize = 22;
 
-/// The most that the definitions of one action may take: a third of a manifest.
+/// The size limits for one action's definitions: a third of the limits for a manifest.
 const DEFINITIONS_VALUES_MAX: usize = 6_000;
 const DEFINITIONS_BYTES_MAX: usize = 300_000;
 
-/// The most schemas that are inspected to list the fields of one object.
+/// The maximum number of schemas inspected to list the fields of one object.
 const COMPOSED_MAX: usize = 256;
 
 const SUBSCHEMAS: [&str; 9] = [
@@ -43,7 +43,7 @@ const SUBSCHEMAS: [&str; 9] = [
 /// Translates each referenced schema once, however many operations use it.
 #[derive(Default)]
 pub struct Translator<'a> {
-    /// Definition names by target, and by whether binary strings are files there.
+    /// Definition names, keyed by target and by whether binary strings are treated as files.
     names: HashMap<(usize, bool), String>,
     taken: HashSet<String>,
     sources: HashMap<String, (Node<'a>, bool)>,
@@ -68,7 +68,7 @@ pub struct Needs {
 struct Context<'c> {
     has_files: bool,
     depth: usize,
-    /// The read-only fields of the object that this schema helps to describe.
+    /// The read-only fields of the object that this schema partially describes.
     read_only: &'c [&'c str],
 }
 
@@ -88,7 +88,8 @@ impl<'a> Translator<'a> {
         self.schema(schema, context, needs)
     }
 
-    /// The referenced definitions, nearest first, up to the size limit. The rest accept any value.
+    /// Returns the referenced definitions, nearest first, up to the size limit. The remaining ones accept any
+    /// value.
     pub fn definitions(&mut self, needs: &mut Needs) -> Result<Map<String, Value>, String> {
         let mut pending: VecDeque<String> = needs.references.iter().cloned().collect();
         let (mut all, mut size) = (Map::new(), Size::default());
@@ -99,7 +100,8 @@ impl<'a> Translator<'a> {
             let definition = self.definition(&name)?;
             let total = size + definition.size;
             if total.values > DEFINITIONS_VALUES_MAX || total.bytes > DEFINITIONS_BYTES_MAX {
-                let note = "the input schema is too large, so only the API validates some parts";
+                let note =
+                    "the input schema is too large, so some parts are validated only by the API";
                 needs.notes.insert(note.to_owned());
                 all.insert(name, json!({}));
                 continue;
@@ -131,7 +133,7 @@ impl<'a> Translator<'a> {
         definition
     }
 
-    /// The name of the definition for a reference. It needs no escaping in a JSON pointer.
+    /// Returns the definition name for a reference. The name needs no escaping in a JSON pointer.
     fn name(&mut self, reference: &str, target: Node<'a>, has_files: bool) -> String {
         let name = self.names.entry((target.id(), has_files));
         let name = name.or_insert_with(|| {
@@ -161,7 +163,7 @@ impl<'a> Translator<'a> {
             return Ok(node.value.clone());
         }
         if context.depth > DEPTH_MAX {
-            let message = "the input schema is too deep, so only the API validates some parts";
+            let message = "the input schema is too deeply nested, so some parts are validated only by the API";
             needs.notes.insert(message.to_owned());
             return Ok(json!({}));
         }
@@ -302,7 +304,7 @@ pub fn with_null(node: Node<'_>, mut schema: Map<String, Value>) -> Value {
     schema.into()
 }
 
-/// A schema and the schemas that it references or is composed of.
+/// Returns a schema and the schemas that it references or is composed of.
 pub fn composed(schema: Node<'_>) -> Vec<Node<'_>> {
     let mut found = vec![schema];
     let mut next = 0;
@@ -322,13 +324,13 @@ pub fn composed(schema: Node<'_>) -> Vec<Node<'_>> {
     found
 }
 
-/// The fields that an object may have.
+/// Returns the fields that an object may have.
 pub fn fields(schema: Node<'_>) -> BTreeMap<&str, Node<'_>> {
     let parts = composed(schema).into_iter().rev();
     parts.flat_map(|part| part.entries("properties")).collect()
 }
 
-/// Whether a schema describes a file or a list of files.
+/// Returns whether a schema describes a file or a list of files.
 pub fn is_file(schema: Node<'_>) -> bool {
     let parts = composed(schema);
     let items = parts.iter().filter_map(|part| part.get("items"));
@@ -336,7 +338,7 @@ pub fn is_file(schema: Node<'_>) -> bool {
     all.any(is_binary)
 }
 
-/// Whether a schema declares no type, and so accepts any JSON value.
+/// Returns whether a schema declares no type and therefore accepts any JSON value.
 pub fn is_untyped(schema: Node<'_>) -> bool {
     let is_typed = |part: &Node<'_>| {
         let keywords = ["type", "items", "prefixItems", "format"];
@@ -358,7 +360,7 @@ fn is_binary(schema: Node<'_>) -> bool {
 const BASE64: &str =
     r"^(?:(?:[A-Za-z0-9+/][\r\n]*){4})*(?:(?:[A-Za-z0-9+/][\r\n]*){2,3}={0,2}[\r\n]*)?$";
 
-/// The schema of a file input.
+/// Returns the schema of a file input.
 pub fn file(description: Option<&str>) -> Value {
     let usage = "Pass text as a string, or an object with either `text` or `base64`.";
     let description = description.map_or(usage.to_owned(), |it| {

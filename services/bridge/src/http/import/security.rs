@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{document::Node, operation::Operation, servers};
 use crate::proposal::Scheme;
 
-/// The schemes by name. Those that the operations require most often are first. OAuth schemes list
-/// the scopes that these operations need.
+/// Returns the schemes by name, with the most frequently required first. OAuth schemes list the scopes that the
+/// operations need.
 pub fn schemes(root: Node<'_>, operations: &[&Operation<'_>], url: &str) -> Vec<(String, Scheme)> {
     let mut uses: BTreeMap<&str, (usize, BTreeSet<&str>)> = BTreeMap::new();
     for operation in operations {
@@ -38,8 +38,8 @@ pub fn schemes(root: Node<'_>, operations: &[&Operation<'_>], url: &str) -> Vec<
     schemes.into_iter().map(|(_, scheme)| scheme).collect()
 }
 
-/// The alternative sets of schemes that an operation accepts, unless the configured schemes satisfy
-/// one of them.
+/// Describes the alternative sets of schemes that an operation accepts. Returns `None` if the configured schemes
+/// satisfy one of them.
 pub fn unmet(operation: &Operation<'_>, configured: &BTreeSet<String>) -> Option<String> {
     let mut alternatives = Vec::new();
     for requirement in requirements(operation) {

@@ -6,7 +6,7 @@ use reqwest::Url;
 
 use super::{document::Node, operation::Operation};
 
-/// The base URL of the document, or `None` if it has no absolute one.
+/// Returns the base URL of the document, or `None` if it has no absolute one.
 pub fn of_document(
     root: Node<'_>,
     variables: &BTreeMap<String, String>,
@@ -28,7 +28,7 @@ pub fn of_document(
     Ok(None)
 }
 
-/// The URL that an operation or its path declares, which may be relative.
+/// Returns the URL that an operation or its path declares, which may be relative.
 pub fn of_operation(
     operation: &Operation<'_>,
     variables: &BTreeMap<String, String>,
@@ -52,7 +52,7 @@ pub fn is_absolute(url: &str) -> bool {
     !url.contains('{') && Url::parse(url).is_ok_and(is_http)
 }
 
-/// The URL of a server with its variables replaced.
+/// Returns the URL of a server with its variables substituted.
 fn expanded(server: Node<'_>, variables: &BTreeMap<String, String>) -> Result<String, String> {
     let template = server.text("url").unwrap_or_default();
     let mut url = template.to_owned();

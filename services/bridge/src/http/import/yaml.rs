@@ -1,5 +1,5 @@
-//! Reads YAML as JSON. Unlike the default conversion, it accepts merge keys, repeated keys and
-//! integers beyond 64 bits, all of which occur in published API descriptions.
+//! Parses YAML into JSON. Unlike the default conversion, it accepts merge keys, duplicate keys and integers beyond
+//! 64 bits, all of which occur in published API descriptions.
 
 use std::fmt;
 

@@ -31,8 +31,8 @@ struct Part {
     bytes: Vec<u8>,
 }
 
-/// Encodes a body in the requested format. If none is requested, a body with files uses the format
-/// that carries them, and any other body uses the first.
+/// Encodes a body in the requested format. By default, a body with files uses the format that supports them, and
+/// any other body uses the first format.
 pub fn encode(
     formats: &[BodyFormat],
     requested: Option<&str>,
@@ -71,8 +71,9 @@ pub fn encode(
     }
 }
 
-/// Forms have no notation for `null` or an empty list, and omit them. If the operation also accepts JSON, where
-/// these values clear a field, omitting them would change the meaning of the request.
+/// Rejects values that a form would drop. Forms cannot represent `null` or an empty list, and omit them. If the
+/// operation also accepts JSON, where these values clear a field, omitting them would change the meaning of the
+/// request.
 fn check_nothing_is_lost(
     formats: &[BodyFormat],
     format: &BodyFormat,
@@ -101,7 +102,7 @@ fn check_nothing_is_lost(
     Ok(())
 }
 
-/// Whether an array in this field is sent as one JSON value, instead of one value for each item.
+/// Returns whether an array in this field is sent as one JSON value instead of one value per item.
 fn is_whole(format: &BodyFormat, name: &str) -> bool {
     let encoding = format.encoding.get(name);
     let is_untyped = format.untyped.contains(name) && !encoding.is_some_and(has_style);
@@ -128,7 +129,7 @@ fn multipart(format: &BodyFormat, fields: &Map<String, Value>) -> Result<Content
     for (name, value) in fields {
         parts.extend(field_parts(format, name, value)?);
     }
-    // No part can contain a digest of all parts, and a repeated request is identical.
+    // The boundary is a digest of all parts, so no part can contain it and a repeated request is identical.
     let digests = parts.iter().map(|part| Digest::of(&part.bytes).to_string());
     let boundary = Digest::of(digests.collect::<String>().as_bytes()).to_string();
     let mut bytes = Vec::new();
@@ -197,11 +198,11 @@ fn field_parts(format: &BodyFormat, name: &str, value: &Value) -> Result<Vec<Par
     items.map(part).collect()
 }
 
-/// Decodes everything that the schema of a file input accepts.
+/// A lenient decoder that accepts everything the schema of a file input allows.
 const BASE64: GeneralPurpose =
     GeneralPurpose::new(&STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
 
-/// The content of a file input: a string, or an object with `text` or `base64`.
+/// Returns the content of a file input, which is a string or an object with `text` or `base64`.
 fn file(input: &str, value: &Value, declared: Option<&str>) -> Result<Content, String> {
     let field = |name: &str| value.get(name).and_then(Value::as_str);
     let bytes = match (value.as_str().or_else(|| field("text")), field("base64")) {
@@ -228,7 +229,7 @@ fn file(input: &str, value: &Value, declared: Option<&str>) -> Result<Content, S
     })
 }
 
-/// The first of a list of media types that is not a range such as `image/*`.
+/// Returns the first media type in a list that is not a range such as `image/*`.
 fn concrete(media_types: &str) -> Option<&str> {
     let mut listed = media_types.split(',').map(str::trim);
     listed.find(|it| !it.contains('*') && !it.contains(char::is_control))

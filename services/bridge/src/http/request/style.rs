@@ -13,8 +13,8 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'.')
     .remove(b'~');
 
-/// The characters that are encoded even with `allowReserved`. They include `&`, `=` and `#`, so
-/// that a value cannot add or cut off parameters.
+/// The characters that are encoded even with `allowReserved`. They include `&`, `=` and `#`, so that a value cannot
+/// add or truncate parameters.
 const STRUCTURAL: &AsciiSet = &RESERVED
     .remove(b':')
     .remove(b'/')
@@ -31,7 +31,7 @@ const STRUCTURAL: &AsciiSet = &RESERVED
 /// The characters that a cookie value cannot contain (RFC 6265). Servers do not decode any others.
 const COOKIE: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b',').add(b';').add(b'\\');
 
-/// How names and values are escaped. The delimiters between them are not.
+/// The escaping applied to names and values, but not to the delimiters between them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Escape {
     Reserved,
@@ -123,7 +123,7 @@ pub fn join_pairs(pairs: Vec<(String, String)>, delimiter: &str) -> String {
     joined(parts.collect(), "=", delimiter)
 }
 
-/// A string as it is, and any other value as JSON.
+/// Returns a string unchanged, and any other value as JSON.
 pub fn text(value: &Value) -> String {
     match value.as_str() {
         Some(text) => decimal::digits(text).unwrap_or(text).to_owned(),
@@ -131,15 +131,15 @@ pub fn text(value: &Value) -> String {
     }
 }
 
-/// A value as JSON, with every digit of its long decimals.
+/// Serializes a value as JSON, preserving every digit of long decimals.
 pub fn json(value: &Value) -> String {
     decimal::untag(&value.to_string()).into_owned()
 }
 
-/// An escaped item of an array, or a field of an object with its name.
+/// An escaped array item, or an object field with its name.
 type Part = (Option<String>, String);
 
-/// The parts of a value. No style defines objects below the first level, so they become JSON.
+/// Splits a value into parts. No style defines nested objects, so they are serialized as JSON.
 fn parts(value: &Value, escape: Escape) -> Vec<Part> {
     let whole = |value| vec![(None, escape.apply(&text(value)))];
     match value {
@@ -171,7 +171,7 @@ fn joined(parts: Vec<Part>, after_key: &str, delimiter: &str) -> String {
     parts.collect::<Vec<_>>().join(delimiter)
 }
 
-/// Serializes any depth in bracket notation: `items[0][price]=5`.
+/// Serializes a value of any depth in bracket notation: `items[0][price]=5`.
 fn nested(name: &str, value: &Value, escape: Escape, pairs: &mut Vec<(String, String)>) {
     match value {
         Value::Object(fields) => {
