@@ -24,6 +24,9 @@ use crate::{
 
 /// Finds the playbook for an intent, by name or otherwise by a phrase in the intent's text. Returns `None` if the
 /// intent specifies no playbook and no phrase matches.
+///
+/// The findings, including their messages, are hashed into the rejection's facts digest, so rewording them breaks
+/// the replay of existing logs.
 pub fn playbook_of<'a>(
     text: &str,
     metadata: Option<&Map<String, Value>>,
@@ -49,7 +52,7 @@ pub fn playbook_of<'a>(
             Some([]) | None => Err(one_finding(
                 "/metadata/playbook",
                 "UNKNOWN_PLAYBOOK",
-                format!("no installed skill provides the playbook {named}"),
+                format!("no installed skill has the playbook {named}"),
             )),
             Some(several) => Err(ambiguous(several)),
         };
@@ -117,10 +120,7 @@ fn ambiguous(several: &[Named<'_>]) -> Vec<Finding> {
     one_finding(
         "/metadata/playbook",
         "PLAYBOOK_AMBIGUOUS",
-        format!(
-            "multiple playbooks match: specify one of {}",
-            names.join(", ")
-        ),
+        format!("several playbooks fit: name one of {}", names.join(", ")),
     )
 }
 

@@ -358,7 +358,9 @@ fn literal(value: &LiteralValue) -> Result<Expression, Malformed> {
         LiteralValue::Double(value) => Literal::Float(*value.inner()),
         LiteralValue::String(value) => Literal::Text(value.inner().to_owned()),
         LiteralValue::Bytes(_) => {
-            return malformed("byte literals are not supported because outputs never contain bytes");
+            return malformed(
+                "byte literals are not supported because outputs never contain bytes",
+            );
         }
     }))
 }
