@@ -1,5 +1,4 @@
-//! The planner's decisions: from an intent or an offered draft to a plan, a request for a draft,
-//! or a rejection.
+//! The planner's decisions: turns an intent or a submitted draft into a plan, a draft request or a rejection.
 
 use contracts::{
     event::Event,
@@ -18,10 +17,10 @@ use crate::{
     compile::{self, Compiled, Refused, Source},
 };
 
-/// Number of drafts accepted from an outside planner before the plan is rejected for good.
+/// Number of drafts accepted from an external planner before the plan is rejected permanently.
 pub const DRAFTS_MAX: u32 = 5;
 
-/// The time that an outside planner has for each draft: an hour.
+/// Time allowed for an external planner to submit each draft: 1 hour.
 pub const DRAFT_EXPIRES_AFTER_MS: u64 = 60 * 60 * 1000;
 
 /// Returns the events that the planner appends next.
@@ -31,7 +30,7 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
         return Vec::new();
     };
     if known.stop.is_some() {
-        // The executor ends an execution that stops.
+        // The executor finishes a stopping execution.
         return Vec::new();
     }
     match &known.stage {
@@ -50,8 +49,8 @@ pub fn decide(state: &Execution, catalogue: &Catalogue, now: Timestamp) -> Vec<E
         Stage::AwaitingDraft { expires_at, .. } if now >= *expires_at => {
             vec![draft_timed_out(known, now)]
         }
-        // Either a draft is awaited until its timer fires, or the plan exists and other services
-        // continue.
+        // Either the execution waits for a draft until its timer fires, or the plan exists and other services take
+        // over.
         Stage::AwaitingDraft { .. }
         | Stage::Compiled { .. }
         | Stage::Verified(_)
@@ -172,7 +171,7 @@ fn draft_timed_out(known: &Known, now: Timestamp) -> Event {
         execution_id: known.id,
         plan_id: None,
         rejected_at: now,
-        reasons: Some(vec!["no planner offered a draft in time".to_owned()]),
+        reasons: Some(vec!["no planner submitted a draft in time".to_owned()]),
         cause: RejectionCause::DraftTimeout,
         findings: Vec::new(),
         is_final: true,

@@ -1,4 +1,4 @@
-//! Properties that are read from a state: its status, its plan, its run, and the end it heads for.
+//! Queries on an execution's state: its status, plan, run and stop reason.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -26,7 +26,7 @@ impl Known {
         )
     }
 
-    /// The reason why the execution stops or has failed, if its code is `code`.
+    /// Returns the reason why the execution is stopping or has failed, if its code is `code`.
     pub fn ends_by(&self, code: FailureCode) -> Option<&Stop> {
         let stop = match &self.stage {
             Stage::Failed { stop, .. } => Some(stop),
@@ -80,7 +80,7 @@ impl Known {
         }
     }
 
-    /// The steps of the current or last run.
+    /// Returns the steps of the current or last run.
     pub fn steps(&self) -> Option<&BTreeMap<StepId, Step>> {
         match &self.stage {
             Stage::Completed { steps, .. } => Some(steps),
@@ -147,7 +147,7 @@ impl Known {
     }
 }
 
-/// Returns whether nothing else can happen before someone votes.
+/// Returns whether the run cannot make progress without a vote.
 fn is_blocked(run: &Run) -> bool {
     let busy = run.steps.values().any(|step| match step.state {
         StepState::Proposed { .. }

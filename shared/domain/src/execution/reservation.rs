@@ -1,8 +1,8 @@
-//! A step's share of the budgets that cover it.
+//! A step's reservations in the budgets that cover it.
 //!
-//! The verdict that allows a step to start reserves the share. It is released if the run fails before any call of
-//! the step was sent, or if the step gets other inputs after failing without an effect. Each further effect of the
-//! step needs a reservation of its own.
+//! The verdict that allows a step to start makes the reservation. It is released if the run fails before any call
+//! for the step was sent, or if the step's inputs change after it failed without effect. Each additional effect of
+//! the step needs a separate reservation.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub struct Reservations {
     /// The number of the current or next reservation. A late release cannot affect it, because each
     /// reservation has its own number.
     number: u32,
-    /// The attempts since the last reservation ended that reached a worker or tool, or still may.
+    /// The number of attempts since the last reservation ended that reached a worker or tool, or still may.
     sent_attempts: u32,
 }
 
@@ -26,12 +26,12 @@ impl Reservations {
         self.number
     }
 
-    /// The verdict that made the current reservation.
+    /// Returns the verdict that made the current reservation.
     pub fn current(&self) -> Option<&StepJudged> {
         self.current.as_deref()
     }
 
-    /// The number of the last released reservation, and the verdict that made it.
+    /// Returns the number of the last released reservation, and the verdict that made it.
     pub fn released(&self) -> Option<(u32, &StepJudged)> {
         let (number, verdict) = self.released.as_ref()?;
         Some((*number, verdict))
@@ -60,7 +60,8 @@ impl Reservations {
         is_unused
     }
 
-    /// Ends a reservation that was made for other inputs. It keeps counting if its effect may have happened.
+    /// Ends a reservation that was made for different inputs. It still counts against the budgets if its effect may
+    /// have happened.
     pub(super) fn replace_inputs(&mut self, inputs: Digest, may_have_happened: bool) {
         if self
             .current

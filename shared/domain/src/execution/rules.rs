@@ -1,7 +1,7 @@
-//! The versions of the rules, and all the differences between them.
+//! The versions of the decision rules, and all differences between them.
 //!
-//! Services decide by the newest version. Replay uses the version that each event names, so it
-//! derives what an older release decided.
+//! Services always use the newest version. Replay uses the version recorded in each event, so that it reproduces
+//! the decisions of older releases.
 
 use contracts::{
     canonical::{self, Digest},
@@ -17,39 +17,38 @@ use crate::binding::Forms;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rules(u32);
 
-/// Number of events after which the run of an execution is stopped: 10,000, about forty for each
-/// step of the largest plan. Every process that decides on the execution, judges it or shows it
-/// reads all of them, and the broker delivers about a thousand at once. The plan bounds the events
-/// that may still follow: a cancel, the ends of steps under way, and later reports about them.
+/// Number of events after which an execution's run is stopped: 10,000, about 40 per step of the largest plan. Every
+/// process that drives, evaluates or displays the execution reads all of them, and the broker delivers about 1,000
+/// at a time. The events that may still follow are bounded by the plan: a cancellation, the results of running
+/// steps, and later reports about them.
 const EVENTS_MAX: u64 = 10_000;
 
-/// Size limits of the values in an execution, in bytes.
+/// Size limits for the values in an execution, in bytes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Sizes {
-    /// The inputs that a draft writes for one step, as JSON.
+    /// The inputs of one step as written in a draft, as JSON.
     pub written: usize,
     /// The inputs of all steps of a plan, as JSON. The plan is stored in one event.
     pub plan: usize,
     /// The outputs that are bound into the inputs of one step, as JSON. A draft may bind one output
     /// a thousand times, and every copy is stored and sent.
     pub bound: usize,
-    /// The memory for the inputs or the result of one step. Small values take up to fifty times their
-    /// size as JSON.
+    /// The memory for the inputs or the result of one step. Small values use up to 50 times their JSON size.
     pub step_memory: usize,
-    /// The memory for the results and the proposed inputs of a run. A process that drives, evaluates
-    /// or shows the execution holds all of them at once.
+    /// The memory for the results and proposed inputs of a run. A process that drives, evaluates or displays the
+    /// execution keeps all of them in memory.
     pub run_memory: usize,
 }
 
 const MIB: usize = 1024 * 1024;
 
-/// The first compiler whose plans mark the steps that a person must agree to repeat.
+/// The first compiler version that marks the steps whose repetition requires confirmation.
 pub(crate) const COMPILER_THAT_ASKS: u32 = 2;
 
 impl Rules {
     pub const NEWEST: Self = Self(RULES);
 
-    /// Returns `None` for a version that this build does not know.
+    /// Returns `None` for a version that this build does not support.
     pub const fn of(version: u32) -> Option<Self> {
         if 1 <= version && version <= RULES {
             Some(Self(version))
@@ -58,36 +57,35 @@ impl Rules {
         }
     }
 
-    /// The rules of a stored event. An unknown version is newer than all that this build has.
+    /// Returns the rules of a stored event. An unknown version comes from a newer release and maps to the newest
+    /// supported one.
     pub(crate) fn recorded(version: u32) -> Self {
         Self::of(version).unwrap_or(Self::NEWEST)
     }
 
-    /// The compiler version that belongs to these rules. If neither manifest nor draft sets
-    /// `retry`, compiler 2 plans a single attempt for an effect that reaches outside, moves money
-    /// or cannot be undone. It also marks the steps that a person must agree to repeat.
+    /// Returns the compiler version for these rules. If neither the manifest nor the draft sets `retry`, compiler 2
+    /// plans a single attempt for an external, money or irreversible effect. It also marks the steps whose
+    /// repetition requires confirmation.
     pub const fn compiler(self) -> u32 {
         if self.0 < 2 { 1 } else { 2 }
     }
 
-    /// Rules 2 and later ask a person before a step is repeated that may have been done and cannot
-    /// be undone.
+    /// Rules 2 and later require confirmation before repeating an irreversible step with an unknown outcome.
     pub(crate) const fn ask_before_repeat(self) -> bool {
         self.0 >= 2
     }
 
-    /// Rules 2 and later know texts with values in them, plain data behind `$literal`, and defaults.
+    /// Rules 2 and later support string templates, `$literal` and defaults.
     pub(crate) const fn forms(self) -> Forms {
         if self.0 < 2 { Forms::First } else { Forms::All }
     }
 
-    /// Rules 2 and later know the members `when` and `after` of a step.
+    /// Rules 2 and later support the step fields `when` and `after`.
     pub(crate) const fn conditions(self) -> bool {
         self.0 >= 2
     }
 
-    /// Rules 2 and later limit the attempts taken from a manifest to those that a draft may ask
-    /// for.
+    /// Rules 2 and later cap a manifest's retry policy at the limits for drafts.
     pub(crate) const fn bound_installed_retries(self) -> bool {
         self.0 >= 2
     }
@@ -98,13 +96,12 @@ impl Rules {
         self.0 >= 2
     }
 
-    /// Rules 2 and later count a reported success even if the call of the same step failed before
-    /// anybody acted on the report.
+    /// Rules 2 and later count a reported success even if the step's call failed before the report was processed.
     pub(crate) const fn keep_reports(self) -> bool {
         self.0 >= 2
     }
 
-    /// Rules 3 and later send large values in chunks. Before, they had to fit into one message.
+    /// Rules 3 and later send large values in chunks. Under earlier rules, they must fit in one message.
     pub(crate) const fn sizes(self) -> Sizes {
         if self.0 < 3 {
             Sizes {
@@ -130,7 +127,7 @@ impl Rules {
         canonical::Version::of_rules(self.0)
     }
 
-    /// The digest that verdicts and votes are bound to.
+    /// Returns the inputs digest that verdicts and votes are bound to.
     pub(crate) fn inputs_digest(self, inputs: &Value) -> Digest {
         match self.canonical() {
             canonical::Version::SafeIntegers => facts_digest(inputs),
@@ -143,13 +140,12 @@ impl Rules {
         self.0 >= 3
     }
 
-    /// Rules 3 and later treat fields that begin with `$` in outputs and corrections as data, except
-    /// for `$secret`.
+    /// Rules 3 and later treat fields that start with `$` in outputs and corrections as data, except for `$secret`.
     pub(crate) const fn dollar_fields_are_data(self) -> bool {
         self.0 >= 3
     }
 
-    /// Rules 3 and later keep an output that deviates from its schema, if the worker asks for that.
+    /// Rules 3 and later keep an output that violates its schema, if the worker requests it.
     pub const fn keep_invalid_outputs(self) -> bool {
         self.0 >= 3
     }
@@ -224,7 +220,7 @@ impl Rules {
         self.0 >= 3
     }
 
-    /// The version of the evaluator that new plans name for their conditions.
+    /// Returns the evaluator version that new plans record for their conditions.
     pub(crate) const fn condition_engine(self) -> u32 {
         if self.0 < 3 {
             1

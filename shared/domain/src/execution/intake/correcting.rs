@@ -1,5 +1,4 @@
-//! Correcting a step: an approver or an operator gives it other inputs, and steps that were done are
-//! done again.
+//! Corrections: an approver or operator replaces a step's inputs, and completed steps can be rerun.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,10 +33,11 @@ use crate::{
     schema::{findings::INVALID_VALUE, join, misspelt},
 };
 
-/// The maximum number of findings about one correction. Large inputs may have many more.
+/// Maximum number of findings reported for one correction. Large inputs may have many more errors.
 const FINDINGS_MAX: usize = 200;
 
-/// Gives a step that waits for votes other inputs. Policy judges them, and people vote on them anew.
+/// Replaces the inputs of a step that is awaiting approval. Policy re-evaluates the new inputs, and voting starts
+/// over.
 pub fn correct(
     known: &Known,
     ballot: &Ballot,
@@ -54,7 +54,7 @@ pub fn correct(
         return Ok(Vec::new());
     }
     let (run, _) = votable(known, ballot, now)?;
-    // An attempt before the vote may still take effect, with the inputs that it had.
+    // An earlier attempt may still take effect with its original inputs.
     if state.is_some_and(|state| !state.doubts.is_empty()) {
         return Err(Rejection::NotToCorrect(ballot.step.clone()));
     }
@@ -64,17 +64,17 @@ pub fn correct(
     Ok(vec![corrected(known, run, &step.id, inputs, said, now)])
 }
 
-/// What a failed run does otherwise when it goes on.
+/// The changes to apply when a failed run is retried.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Changes {
-    /// This step is done again, and with it all that was done after it.
+    /// The step to rerun, together with all finished steps that depend on it.
     pub from: Option<StepId>,
-    /// Other inputs, by step.
+    /// Replacement inputs, by step.
     pub inputs: BTreeMap<StepId, Value>,
 }
 
-/// Lets a failed run go on like [`control::retry`], after it was changed. What was done and may not be
-/// repeated unasked is repeated only if the caller confirms it.
+/// Like [`control::retry`], but applies changes first. A completed step with side effects is repeated only if the
+/// caller confirms it.
 pub fn retry_changed(
     known: &Known,
     asked: &Retry<'_>,
@@ -141,8 +141,9 @@ pub fn retry_changed(
     Ok(events)
 }
 
-/// Checks that no reopened step feeds a write with an unknown outcome, or its compensation. The write would be
-/// repeated under the same idempotency key with other inputs, and the compensation might not match what happened.
+/// Checks that no reopened step feeds a write with an unknown outcome, or that write's compensation. The write
+/// would be repeated with different inputs under the same idempotency key, and the compensation might not match
+/// what happened.
 fn check_inputs_stay(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Rejection> {
     let (plan, facts) = (&run.judged.compiled.plan, &run.judged.verdict.facts.steps);
     for step in &plan.steps {
@@ -169,7 +170,7 @@ fn check_inputs_stay(run: &Run, reopened: &BTreeSet<&StepId>) -> Result<(), Reje
     Ok(())
 }
 
-/// Derives one of the events before a retry again, for replay.
+/// Re-derives one of the reopen events that precede a retry, for replay.
 pub fn reopen(
     known: &Known,
     run: RunId,
@@ -177,7 +178,7 @@ pub fn reopen(
     by: &Actor,
     now: Timestamp,
 ) -> Result<Event, Rejection> {
-    // Which steps are confirmed is said only by the request that follows.
+    // Confirmations are recorded only in the retry request that follows, so assume that all steps are confirmed.
     let confirm: Vec<StepId> = known
         .steps()
         .into_iter()
@@ -202,7 +203,7 @@ fn planned<'a>(run: &'a Run, id: &StepId) -> Result<&'a PlanStep, Rejection> {
         .ok_or_else(|| Rejection::StepNotFound(id.clone()))
 }
 
-/// The step and all that comes after it, as far as they are over.
+/// Returns the finished steps among `from` and its transitive dependents.
 fn done_after<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a StepId>, Rejection> {
     let steps = &run.judged.compiled.plan.steps;
     let first = planned(run, from)?;
@@ -232,7 +233,7 @@ fn done_after<'a>(run: &'a Run, from: &StepId) -> Result<BTreeSet<&'a StepId>, R
     }
 }
 
-/// Checks inputs that a person gives, in which every value but secrets is written.
+/// Validates user-supplied inputs. Every value except secrets must be a literal.
 fn fits(
     known: &Known,
     step: &PlanStep,
@@ -248,7 +249,7 @@ fn fits(
     let refused = |findings| Err(Rejection::InputsInvalid(findings));
     let limit = known.rules.sizes().bound;
     if binding::size(inputs) > limit {
-        let message = format!("more than {limit} bytes");
+        let message = format!("the inputs exceed {limit} bytes");
         return refused(vec![finding("", message)]);
     }
     let (mut secrets, mut findings) = (Vec::new(), Vec::new());
@@ -259,7 +260,7 @@ fn fits(
         } else if !(known.rules.dollar_fields_are_data()
             && is_data(&bound, inputs, present.as_ref()))
         {
-            let message = "write the value itself: nothing is taken from elsewhere";
+            let message = "bindings are not allowed in a correction: use a literal value";
             findings.push(finding(&bound.path, message.to_owned()));
         }
     }
@@ -267,7 +268,7 @@ fn fits(
     match skill.and_then(|skill| skill.metadata.actions.get(&step.action)) {
         None => findings.push(finding(
             "",
-            format!("`{}` is not known any more", step.uses),
+            format!("skill `{}` is no longer in the catalog", step.uses),
         )),
         Some(action) => {
             let secrets: Vec<&str> = secrets.iter().map(String::as_str).collect();
@@ -294,8 +295,8 @@ fn fits(
     }
 }
 
-/// Returns whether an object with a field that begins with `$` is plain data. Corrections are never
-/// resolved, so a valid binding is a mistake unless the step's `present` inputs have the same fields there.
+/// Returns whether an object with a field starting with `$` is plain data. Corrections are never resolved, so a
+/// valid binding is a mistake unless the step's `present` inputs have the same fields at that path.
 fn is_data(bound: &Bound, inputs: &Value, present: Option<&Value>) -> bool {
     let Some(object) = inputs.pointer(&bound.path) else {
         return false;

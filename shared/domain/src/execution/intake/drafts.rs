@@ -1,4 +1,4 @@
-//! `plan.compile`: offering a draft, and asking for the plan.
+//! `plan.compile`: submitting a draft and requesting the plan.
 
 use contracts::{
     events::{
@@ -17,7 +17,7 @@ use serde_json::Value;
 use super::rejection::{Decision, Rejection, open};
 use crate::execution::state::{Known, Stage};
 
-/// The plan that a caller asks for.
+/// The plan that a caller requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RequestedPlan {
     /// The recorded plan, whatever its source.
@@ -36,14 +36,13 @@ impl RequestedPlan {
     }
 }
 
-/// The id of a draft. The same draft offered twice has the same id.
+/// Derives the ID of a draft. Submitting the same draft twice yields the same ID.
 pub fn draft_id(execution: ExecutionId, draft: &Value) -> DraftId {
     let digest = contracts::facts::facts_digest(draft);
     DraftId::of(uuid_v5(&execution.uuid(), digest.bytes()))
 }
 
-/// Returns whether the planner is about to continue by itself. A draft that is offered now is only
-/// early.
+/// Returns whether the planner is about to continue automatically. A draft submitted now is early, not invalid.
 pub fn planner_goes_on(known: &Known) -> bool {
     let is_passing = matches!(known.stage, Stage::Received | Stage::DraftRefused { .. });
     is_passing && known.stop.is_none()
@@ -97,7 +96,7 @@ pub fn plan(known: &Known, asked: RequestedPlan) -> Result<Option<&PlanCompiled>
         return if asked.is_answered_by(compiled) {
             Ok(Some(compiled))
         } else {
-            // Another draft was compiled, which ends the wait for this one.
+            // A different draft was compiled, so this one never will be.
             Err(Rejection::NotAwaitingDraft(known.status()))
         };
     }
@@ -115,7 +114,7 @@ pub fn plan(known: &Known, asked: RequestedPlan) -> Result<Option<&PlanCompiled>
             open(known)?;
             Err(Rejection::DraftRequired)
         }
-        // The planner continues from here, unless the execution stops or has ended.
+        // The planner will continue, unless the execution is stopping or has finished.
         (
             Stage::Received
             | Stage::AwaitingDraft { .. }

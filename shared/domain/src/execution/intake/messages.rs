@@ -1,4 +1,4 @@
-//! What people and programs tell an execution while it is open: signals and comments.
+//! Signals and comments sent to an open execution.
 
 use std::collections::BTreeSet;
 
@@ -16,11 +16,11 @@ use serde_json::Value;
 use super::rejection::{Decision, Rejection, open};
 use crate::execution::{effective::EffectiveStep, state::Known, steps::awaits_signal};
 
-/// The most signals that an execution takes. All of them are in its state.
+/// Maximum number of signals per execution. All of them are kept in its state.
 const SIGNALS_MAX: usize = 100;
 
-/// Records that something happened outside. The first message under a name counts, whether a step waits
-/// for it already or not.
+/// Records an external signal. The first signal with a given name wins, whether or not a step is already waiting
+/// for it.
 pub fn signal(
     known: &Known,
     name: &SignalName,
@@ -65,7 +65,8 @@ pub fn signal(
     ])
 }
 
-/// The signals that steps wait for, or will. Returns `None` while the plan or one of the names is unknown.
+/// Returns the signals that steps are waiting for or will wait for. Returns `None` while the plan or any signal
+/// name is unknown.
 fn expected_signals(known: &Known) -> Option<BTreeSet<SignalName>> {
     known.compiled()?;
     let steps = known.effective_steps();
@@ -73,13 +74,13 @@ fn expected_signals(known: &Known) -> Option<BTreeSet<SignalName>> {
     waiting.map(EffectiveStep::signal_name).collect()
 }
 
-/// Records a comment. The same one by the same person, sent twice, is one.
+/// Records a comment. An immediate duplicate from the same author is ignored.
 pub fn comment(known: &Known, text: &str, by: &Actor, now: Timestamp) -> Decision {
     let last = known.comments.back();
     if last.is_some_and(|last| last.by.id == by.id && last.text == text) {
         return Ok(Vec::new());
     }
-    // Approvers also discuss compensations, while nothing else can be requested.
+    // Approvers need to discuss compensations, so comments are accepted during a rollback, unlike most requests.
     let is_rolling_back =
         known.stop.is_some() && known.run().is_some_and(|run| run.to_undo().is_some());
     if !is_rolling_back || known.head.version >= known.rules.events_max() {

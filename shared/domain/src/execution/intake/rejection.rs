@@ -1,4 +1,4 @@
-//! The reasons why a request is refused.
+//! The reasons for rejecting a request.
 
 use contracts::{
     event::Event,
@@ -10,68 +10,68 @@ use contracts::{
 
 use crate::execution::state::Known;
 
-/// The reason why a request is refused. A rejection is an answer, never a reason to try again.
+/// The reason why a request was rejected. A rejection is a definitive response, never a transient error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
-    #[error("there is no execution `{0}`")]
+    #[error("execution `{0}` not found")]
     ExecutionNotFound(ExecutionId),
     #[error("the execution has no intent `{0}`")]
     IntentNotFound(IntentId),
-    #[error("the history of this execution does not hold together; see its incidents")]
+    #[error("the history of this execution is corrupt; see its incidents")]
     Corrupt,
     #[error("the execution has no plan `{0}`")]
     PlanNotFound(PlanId),
     #[error("the plan has no step `{0}`")]
     StepNotFound(StepId),
-    #[error("the idempotency key was used before with another request")]
+    #[error("the idempotency key was already used with a different request")]
     IdempotencyConflict,
     #[error("{}", ended(*.0))]
     Ended(Status),
-    #[error("no draft is awaited: the execution is {0}")]
+    #[error("the execution is not waiting for a draft: it is {0}")]
     NotAwaitingDraft(Status),
-    #[error("there is no plan before a `draft` is sent; an outside planner was asked for one")]
+    #[error("the execution has no plan yet: it is waiting for a `draft` from an external planner")]
     DraftRequired,
-    #[error("no outside planner offered a draft in time; submit the intent again")]
+    #[error("no external planner submitted a draft in time; submit the intent again")]
     DraftTimedOut,
-    #[error("the draft does not compile; the findings say why")]
+    #[error("the draft does not compile; see the findings")]
     PlanRejected(Vec<Finding>),
-    #[error("the draft asks for what is not supported yet; the findings name it")]
+    #[error("the draft uses features that are not supported yet; see the findings")]
     NotSupportedYet(Vec<Finding>),
-    #[error("step `{0}` is not waiting for a vote")]
+    #[error("step `{0}` is not waiting for approval")]
     NoOpenBlock(StepId),
-    #[error("block `{0}` of this step is not the open one; look at the step again")]
+    #[error("block `{0}` is not the step's open approval request; review the step again")]
     BlockSuperseded(BlockId),
-    #[error("the time to vote ended at {0}")]
+    #[error("the approval request expired at {0}")]
     ApprovalExpired(Timestamp),
-    #[error("the requester cannot vote on their own request: another approver must")]
+    #[error("the requester cannot vote on their own request: another approver must vote")]
     RequesterCannotVote,
     #[error(
-        "`{0}` wrote or changed the inputs of this step, and so cannot approve it: another approver must"
+        "`{0}` wrote or changed the inputs of this step and cannot approve it: another approver must vote"
     )]
     AuthorCannotApprove(PrincipalId),
-    #[error("`{0}` may not vote on this step")]
+    #[error("`{0}` is not eligible to vote on this step")]
     NotEligible(PrincipalId),
-    #[error("`{0}` may vote on this step from {1} on")]
+    #[error("`{0}` is not eligible to vote on this step until {1}")]
     NotEligibleYet(PrincipalId, Timestamp),
-    #[error("the period in which `{0}` could vote on this step is over")]
+    #[error("`{0}` is no longer eligible to vote on this step")]
     NoLongerEligible(PrincipalId),
-    #[error("this step is high risk: send the `planHash` that you looked at")]
+    #[error("this step is high risk: include the `planHash` of the plan that you reviewed")]
     PlanHashRequired,
-    #[error("the plan is not the one that you looked at")]
+    #[error("the plan does not match the one that you reviewed")]
     PlanHashMismatch,
-    #[error("the inputs of the step are not the ones that you looked at")]
+    #[error("the step's inputs do not match the ones that you reviewed")]
     InputsDigestMismatch,
-    #[error("the plan has no verdict that allows a start: the execution is {0}")]
+    #[error("the plan has no verdict that allows it to start: the execution is {0}")]
     NotVerified(Status),
-    #[error("the run was started before, in mode `{0}`")]
+    #[error("the run was already started in mode `{0}`")]
     AlreadyStarted(Mode),
-    #[error("mode `{0}` would loosen what the intent asked for")]
+    #[error("mode `{0}` is less strict than the mode of the intent")]
     ModeNotPermitted(Mode),
-    #[error("there is no run `{0}`")]
+    #[error("run `{0}` not found")]
     RunNotFound(RunId),
-    #[error("run `{0}` has ended")]
+    #[error("run `{0}` has already finished")]
     RunEnded(RunId),
-    #[error("the next run has not begun yet: the execution is {0}")]
+    #[error("the next run has not started yet: the execution is {0}")]
     NotRunning(Status),
     #[error("run `{0}` is not paused")]
     NotPaused(RunId),
@@ -85,39 +85,38 @@ pub enum Rejection {
     #[error("run `{0}` was compensated, so its plan cannot resume")]
     Undone(RunId),
     #[error(
-        "compensation `{0}` has nothing to reverse: its step had no effect, or is already compensated"
+        "compensation `{0}` has nothing to reverse: its step had no effect or is already compensated"
     )]
     NothingToCompensate(StepId),
     #[error(
-        "step `{0}` cannot be repeated during the rollback: resolve it as done or not done, or wait until the \
-         rollback has ended"
+        "step `{0}` cannot be repeated during the rollback: resolve it as done or not done, or wait for the \
+         rollback to finish"
     )]
     RollingBack(StepId),
     #[error(
-        "the execution is still stopping: to keep it from resuming, cancel it and then resolve the step"
+        "the execution is still stopping: to prevent it from resuming, cancel it and then resolve the step"
     )]
     MayResume,
-    #[error("the compensation of step `{0}` is running: wait until it has ended")]
+    #[error("the compensation of step `{0}` is running: wait for it to finish")]
     BeingCompensated(StepId),
     #[error(
-        "its caller has received the failure and may have repeated the request: check that, then retry this \
-         execution individually"
+        "the caller has received the failure and may have resubmitted the request: check whether it did, \
+         then retry this execution individually"
     )]
     Collected,
     #[error(
-        "{}: a repetition must be listed in `confirm`, and requires a new approval if the step needed one",
+        "{}: list each step to repeat in `confirm`; steps that required approval must be approved again",
         may_have_been_done(.0)
     )]
     MayHaveBeenDone(Vec<StepId>),
     #[error(
-        "{}: to have it done again all the same, name it in `confirm`, and people will be asked anew \
-         where they had to approve it",
+        "{}: list each step to repeat in `confirm`; steps that required approval must be approved again",
         were_done(.0)
     )]
     WasDone(Vec<StepId>),
     #[error(
-        "the inputs of step `{0}` cannot change, because it has completed or has an unknown outcome: a \
-         completed step needs `from`, and an unknown outcome must be resolved first"
+        "the inputs of step `{0}` cannot be changed because it has completed or has an unknown outcome: use \
+         `from` to rerun a completed step, or resolve the unknown outcome first"
     )]
     NotToCorrect(StepId),
     #[error(
@@ -125,11 +124,11 @@ pub enum Rejection {
          compensation: first resolve `{step}` without resuming (`--no-resume`)"
     )]
     FeedsUnknownOutcome { input: StepId, step: StepId },
-    #[error("the inputs do not fit the action; the findings say why")]
+    #[error("the inputs do not match the action's schema; see the findings")]
     InputsInvalid(Vec<Finding>),
-    #[error("nothing is in doubt about step `{0}`, and it has not failed")]
+    #[error("nothing to resolve: step `{0}` has not failed and has no unknown outcome")]
     NothingToResolve(StepId),
-    #[error("`{by}` said at {at} that step `{step}` {}: {reason}", .resolution.told())]
+    #[error("`{by}` already reported at {at} that step `{step}` {}: {reason}", .resolution.told())]
     AlreadyResolved {
         step: StepId,
         resolution: Resolution,
@@ -138,36 +137,37 @@ pub enum Rejection {
         reason: String,
     },
     #[error(
-        "`{0}` cannot resolve this step: that requires a user who neither requested it nor changed its inputs"
+        "`{0}` cannot resolve this step: it must be resolved by a user who neither requested it nor changed \
+         its inputs"
     )]
     MayNotResolve(PrincipalId),
     #[error("the output does not match the action's schema: pass a complete `output` (`--output`)")]
     OutputInvalid(Vec<Finding>),
-    #[error("`{by}` sent something else under `{name}` at {at}")]
+    #[error("`{by}` already sent the signal `{name}` with different data at {at}")]
     AlreadySignalled {
         name: SignalName,
         by: PrincipalId,
         at: Timestamp,
     },
-    #[error("no step waits for the signal `{name}`: {}", expected(.awaited))]
+    #[error("no step is waiting for the signal `{name}`: {}", expected(.awaited))]
     SignalNotAwaited {
         name: SignalName,
         awaited: Vec<SignalName>,
     },
-    #[error("the execution has {0} signals, and takes no more")]
+    #[error("the execution has reached the limit of {0} signals")]
     TooManySignals(usize),
-    #[error("only `{0}`, who submitted this execution, can report on its caller")]
+    #[error("only the requester, `{0}`, can report the caller state of this execution")]
     NotRequester(PrincipalId),
-    #[error("the token is of no attempt of step `{0}`")]
+    #[error("the token does not match any attempt of step `{0}`")]
     TokenInvalid(StepId),
-    #[error("step `{0}` is not under way, or by a later attempt")]
+    #[error("step `{0}` is not running, or a later attempt has started")]
     StepNotInFlight(StepId),
-    #[error("something else was reported of step `{0}`")]
+    #[error("a different result was already reported for step `{0}`")]
     AlreadyReported(StepId),
 }
 
 impl Rejection {
-    /// The stable code that answers contain.
+    /// Returns the stable error code used in responses.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::ExecutionNotFound(_) => "EXECUTION_NOT_FOUND",
@@ -224,7 +224,7 @@ impl Rejection {
         }
     }
 
-    /// The faults of the draft or the output, if they are the reason.
+    /// Returns the findings about the draft, inputs or output, if they caused the rejection.
     pub fn findings(&self) -> &[Finding] {
         if let Self::PlanRejected(findings)
         | Self::NotSupportedYet(findings)
@@ -250,18 +250,18 @@ fn ended(status: Status) -> String {
 fn expected(signals: &[SignalName]) -> String {
     let names: Vec<_> = signals.iter().map(|name| format!("`{name}`")).collect();
     match names.as_slice() {
-        [] => "the plan expects no signal".to_owned(),
+        [] => "the plan expects no signals".to_owned(),
         names => format!("the plan expects {}", names.join(", ")),
     }
 }
 
 fn may_have_been_done(steps: &[StepId]) -> String {
-    format!("{} may have been done already", named(steps))
+    format!("{} may already have taken effect", named(steps))
 }
 
 fn were_done(steps: &[StepId]) -> String {
     let were = if steps.len() == 1 { "was" } else { "were" };
-    format!("{} {were} done already", named(steps))
+    format!("{} {were} already completed", named(steps))
 }
 
 fn named(steps: &[StepId]) -> String {
@@ -270,15 +270,15 @@ fn named(steps: &[StepId]) -> String {
     format!("{steps} {}", names.join(", "))
 }
 
-/// Events to append. There are none if the same request was carried out before.
+/// The events to append. The list is empty if the same request was already applied.
 pub type Decision = Result<Vec<Event>, Rejection>;
 
-/// Refuses a request to an execution that goes no further.
+/// Rejects a request if the execution has finished or is stopping.
 pub(super) fn open(known: &Known) -> Result<(), Rejection> {
     if known.is_ended() || known.stop.is_some() {
         Err(Rejection::Ended(known.status()))
     } else if known.head.version >= known.rules.events_max() {
-        // The history is full. The executor stops the execution as soon as it looks.
+        // The history is full, so the executor will stop the execution on its next decision.
         Err(Rejection::Ended(Status::Stopping))
     } else {
         Ok(())

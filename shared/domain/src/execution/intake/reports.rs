@@ -1,4 +1,4 @@
-//! Reports from outside about a step that is completed later.
+//! External reports of the result of an asynchronous step.
 
 use contracts::{
     canonical::Digest,
@@ -18,17 +18,17 @@ use crate::execution::{
     step::Step,
 };
 
-/// A report, parsed.
+/// A parsed report.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Report {
     pub step: StepId,
-    /// Hash of the completion token, which only the receiver of the call knows.
+    /// Hash of the completion token, which only the recipient of the call knows.
     pub token_hash: Digest,
     pub by: Actor,
     pub result: Result<Value, Failed>,
 }
 
-/// The effect did not happen.
+/// A reported failure, which means that the effect did not happen.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failed {
     pub code: Option<String>,
@@ -36,16 +36,16 @@ pub struct Failed {
     pub retryable: bool,
 }
 
-/// Decides on a report. A success counts for any attempt, a failure only for the attempt under way.
-/// After the last attempt and after the end of the run, both still settle what may have been done.
-/// Such a report is recorded, but nothing continues because of it.
+/// Decides on a report. A success is accepted for any attempt, and a failure only for the current attempt. After
+/// the last attempt, or after the run has finished, either can still resolve an unknown outcome. Such a report is
+/// recorded but does not resume the execution.
 pub fn report(known: &Known, report: &Report, now: Timestamp) -> Decision {
     let run = match &known.stage {
         Stage::Running(run) | Stage::Failed { run: Some(run), .. } => run,
         Stage::Completed { steps, .. } => {
             return Err(after(steps.get(&report.step), known, report));
         }
-        // The step is about to run again, and the same report can be sent again then.
+        // The step is about to run again, and the report can be resent then.
         Stage::Verified(Verified {
             retried: Some(retried),
             ..
@@ -105,8 +105,8 @@ pub fn report(known: &Known, report: &Report, now: Timestamp) -> Decision {
     }
 }
 
-/// Returns the answer to a report after a completed run. A repetition gets the same answer as the
-/// first report only while the run lasts.
+/// Returns the rejection for a report on a completed run. Duplicate reports are idempotent only while the run is
+/// active.
 fn after(step: Option<&Step>, known: &Known, report: &Report) -> Rejection {
     match step.map(|step| attempt_of(step, report)) {
         None => Rejection::StepNotFound(report.step.clone()),

@@ -31,23 +31,23 @@ use crate::{
     schema::findings::{self, INVALID_VALUE},
 };
 
-/// What a person says of a step.
+/// An operator's resolution of a step.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {
     pub step: StepId,
-    /// The run that failed, as the person saw it. Without it, the last run is meant.
+    /// The failed run that the operator reviewed. Defaults to the last run.
     pub run: Option<RunId>,
     pub resolution: Resolution,
-    /// What the step brought, if it was done.
+    /// The step's output, if it was done.
     pub output: Option<Value>,
     pub by: Actor,
     pub reason: String,
 }
 
-/// Records what became of a step. The execution does not go on by this alone: see [`go_on`].
+/// Records the outcome of a step. This alone does not resume the execution: see [`go_on`].
 ///
-/// Nobody contradicts what was said first. No agent says anything. Nor does whoever asked for a step
-/// that people approve, as they have no vote on it either.
+/// The first resolution cannot be contradicted. Agents cannot resolve steps. The requester cannot resolve a step
+/// that requires approval, just as they cannot vote on it.
 pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Timestamp) -> Decision {
     let step = known
         .compiled()
@@ -100,7 +100,7 @@ pub fn resolve(known: &Known, answer: &Answer, catalogue: &Catalogue, now: Times
 }
 
 impl Known {
-    /// Checks that the state permits this resolution, whoever requests it. Returns the run of the step.
+    /// Checks that the state permits this resolution, regardless of who requests it. Returns the step's run.
     pub(crate) fn check_resolution(
         &self,
         id: &StepId,
@@ -143,7 +143,7 @@ impl Known {
                 return Err(Rejection::NotFailed(self.status()));
             }
         } else if !is_failed_compensation && (!is_unknown || resolution == Resolution::Retry) {
-            // Such a resolution has a purpose only if the plan can resume.
+            // This kind of resolution is useful only if the plan can resume.
             if !cause.code.may_retry() {
                 return Err(Rejection::RetryNotPermitted(cause.code));
             }
@@ -159,7 +159,8 @@ impl Known {
     }
 }
 
-/// Checks that a resolution alone cannot resume the plan. It can during a rollback, until the execution is cancelled.
+/// Checks that a resolution alone cannot resume the plan. During a rollback it can, unless the execution is
+/// canceled.
 pub fn check_stays_stopped(known: &Known) -> Result<(), Rejection> {
     if known.may_cancel_stopping(known.rules) {
         return Err(Rejection::MayResume);
@@ -167,7 +168,8 @@ pub fn check_stays_stopped(known: &Known) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Returns whether an output is empty and no other step can read it. An operator then need not invent one.
+/// Returns whether an output is empty and no other step can read it. In that case the operator does not have to
+/// supply one.
 fn is_omitted(known: &Known, id: &StepId, output: &Value) -> bool {
     let may_read = |step: EffectiveStep<'_>| {
         let is_conditional = step.planned.when.is_some() && step.planned.id != *id;
@@ -177,9 +179,9 @@ fn is_omitted(known: &Known, id: &StepId, output: &Value) -> bool {
         && !known.effective_steps().any(may_read)
 }
 
-/// Continues a failed execution after a step was resolved, as a retry does: with the plan, or with the resolved
-/// compensation. Appends nothing if it cannot be retried, if another step's outcome is still unknown, or if the
-/// caller may have repeated the request. A rollback that is running continues without an event.
+/// Retries a failed execution after a step was resolved, resuming either the plan or the resolved compensation.
+/// Appends nothing if the execution cannot be retried, another step's outcome is still unknown, or the caller may
+/// have resubmitted the request. An active rollback continues without an event.
 pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp) -> Decision {
     let steps = known.steps().into_iter().flatten();
     let resolved = steps.filter_map(|(_, step)| Some((step, step.resolved_after(run)?)));
@@ -211,8 +213,7 @@ pub fn go_on(known: &Known, run: RunId, by: &Actor, reason: &str, now: Timestamp
     }
 }
 
-/// Returns whether resuming would start effects although the caller has collected the failure, and nobody has
-/// requested them.
+/// Returns whether resuming would start effects that nobody requested, after the caller has collected the failure.
 fn is_left_to_caller(known: &Known, run: RunId) -> bool {
     let steps = || known.steps().into_iter().flatten().map(|(_, step)| step);
     let is_done = |step: &Step| {
@@ -242,8 +243,8 @@ fn resolved(known: &Known, run: &Run, answer: &Answer, now: Timestamp) -> Event 
     .into()
 }
 
-/// The earlier word about the same end of the step. A later run makes it a new question, unless
-/// the caller names the earlier run.
+/// Returns an existing resolution of the same step outcome. After a later run the step can be resolved again,
+/// unless the caller specifies the earlier run.
 fn earlier<'a>(known: &'a Known, answer: &Answer) -> Option<&'a StepResolved> {
     let state = known.steps()?.get(&answer.step)?;
     let earlier = state.resolved.as_deref()?;
@@ -270,7 +271,7 @@ fn says_the_same(earlier: &StepResolved, answer: &Answer) -> bool {
         && facts_digest(&earlier.output) == facts_digest(&answer.output)
 }
 
-/// All faults of an output that a person gives. It has to fit the action as a worker's output does.
+/// Validates an operator-supplied output, which must match the action's schema like a worker's output.
 fn misfits(known: &Known, step: &PlanStep, output: &Value, catalogue: &Catalogue) -> Vec<Finding> {
     let finding = |message: String| Finding {
         path: "/output".to_owned(),
@@ -280,12 +281,15 @@ fn misfits(known: &Known, step: &PlanStep, output: &Value, catalogue: &Catalogue
     let most = known.rules.sizes().step_memory;
     if binding::weight(output) > most {
         return vec![finding(format!(
-            "it takes more than {most} bytes of memory"
+            "the output uses more than {most} bytes of memory"
         ))];
     }
     let skill = catalogue.skill(&known.workspace, &step.uses);
     let Some(action) = skill.and_then(|skill| skill.metadata.actions.get(&step.action)) else {
-        return vec![finding(format!("`{}` is not known any more", step.uses))];
+        return vec![finding(format!(
+            "skill `{}` is no longer in the catalog",
+            step.uses
+        ))];
     };
     let faults = findings::faults(&action.output, output).into_iter();
     faults

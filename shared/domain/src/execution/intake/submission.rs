@@ -16,7 +16,7 @@ use uuid::Uuid;
 use super::rejection::{Decision, Rejection};
 use crate::execution::state::Execution;
 
-/// An intent as it was submitted, parsed.
+/// A parsed intent submission.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Submission {
@@ -28,19 +28,19 @@ pub struct Submission {
     pub start: Start,
     pub mode: Mode,
     pub deadline_at: Option<Timestamp>,
-    /// The schedule that submits it.
+    /// The schedule occurrence that submitted it.
     pub schedule: Option<Occurrence>,
 }
 
 impl Submission {
-    /// Identifies a request, so that another request under the same key is noticed. The actor's
-    /// grants are left out, because they may have changed since.
+    /// Returns a digest of the request, used to detect a different request under the same key. The actor's grants
+    /// are excluded because they may have changed since.
     pub fn digest(&self) -> Digest {
         self.digest_with(&self.text)
     }
 
-    /// Identifies the requests that may join each other. With a draft, the text is only a description, which
-    /// a model may reword when it repeats a request.
+    /// Returns the digest shared by requests that may join each other. If there is a draft, the text is excluded:
+    /// it is only a description, which a model may reword when it repeats a request.
     pub fn join_digest(&self) -> Digest {
         self.digest_with(if self.draft.is_some() { "" } else { &self.text })
     }
@@ -60,17 +60,16 @@ impl Submission {
     }
 }
 
-/// The entry point that an idempotency key came through. The same key means the same request only
-/// within one entry point.
+/// The endpoint that received an idempotency key. Keys are scoped to one endpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Door {
     Http,
     CloudEvents,
 }
 
-/// The execution of a keyed submission: the same for every repetition.
+/// Derives the execution ID for a submission with an idempotency key. Duplicates get the same ID.
 pub fn keyed_id(workspace: &WorkspaceId, door: Door, sender: &str, key: &str) -> ExecutionId {
-    /// A namespace of this project, drawn at random once.
+    /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x1d0e_53a7_90c4_4a4e_8a55_0b1c_5e0f_7d21);
     let door = match door {
         Door::Http => "http",
@@ -79,10 +78,10 @@ pub fn keyed_id(workspace: &WorkspaceId, door: Door, sender: &str, key: &str) ->
     ExecutionId::of(named(&NAMESPACE, [workspace.as_str(), door, sender, key]))
 }
 
-/// The id of a keyed request for an operation: the same for every repetition. Events name it as their
-/// cause, and so tell that the request was carried out.
+/// Derives the ID of an operation request with an idempotency key. Duplicates get the same ID. Events record it as
+/// their cause, which shows that the request was applied.
 pub fn request_id(workspace: &WorkspaceId, operation: &str, sender: &str, key: &str) -> EventId {
-    /// A namespace of this project, drawn at random once.
+    /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x7b52_0c9e_44d1_4f0b_9f6e_31a8_c2d7_605f);
     EventId::of(named(
         &NAMESPACE,
@@ -90,7 +89,7 @@ pub fn request_id(workspace: &WorkspaceId, operation: &str, sender: &str, key: &
     ))
 }
 
-/// The id that belongs to four texts. Their lengths are part of it, so no others give the same.
+/// Derives a UUID from four strings. Each is length-prefixed, so different inputs cannot produce the same name.
 pub(crate) fn named(namespace: &Uuid, parts: [&str; 4]) -> Uuid {
     let mut name = Vec::new();
     for part in parts {
@@ -100,8 +99,7 @@ pub(crate) fn named(namespace: &Uuid, parts: [&str; 4]) -> Uuid {
     uuid_v5(namespace, &name)
 }
 
-/// The id of an execution's intent. Each execution has exactly one, so its id follows from the
-/// execution's.
+/// Derives the ID of an execution's intent. Each execution has exactly one intent.
 pub fn intent_id(execution: ExecutionId) -> IntentId {
     IntentId::of(uuid_v5(&execution.uuid(), b"intent"))
 }
@@ -134,7 +132,7 @@ pub fn submit(
             }
             .into(),
         ]),
-        // The same request gives the same execution.
+        // A duplicate request returns the same execution.
         Execution::Known(known) if known.intent.request_digest == digest => Ok(Vec::new()),
         Execution::Known(_) => Err(Rejection::IdempotencyConflict),
         Execution::Corrupt(_) => Err(Rejection::Corrupt),

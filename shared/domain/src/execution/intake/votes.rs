@@ -18,7 +18,7 @@ use crate::execution::{
     step::{Block, Step},
 };
 
-/// A vote as it was sent.
+/// A submitted vote.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Ballot {
     pub step: StepId,
@@ -35,7 +35,7 @@ pub fn approve(known: &Known, ballot: &Ballot, note: Option<&str>, now: Timestam
             && ballot.block.is_none_or(|id| id == block.opened.block_id)
     });
     if voted {
-        // A second approval by the same person gets the answer of the first.
+        // A second approval by the same approver is idempotent.
         return Ok(Vec::new());
     }
     let (run, block) = votable(known, ballot, now)?;
@@ -63,8 +63,7 @@ pub fn approve(known: &Known, ballot: &Ballot, note: Option<&str>, now: Timestam
     ])
 }
 
-/// Rejects a step. People who have approved may still change their minds and reject, until there
-/// are enough votes.
+/// Rejects a step. An approver who has already approved can still reject until the quorum is reached.
 pub fn reject(known: &Known, ballot: &Ballot, reason: &str, now: Timestamp) -> Decision {
     let rejected = known
         .ends_by(FailureCode::ApprovalRejected)
@@ -117,7 +116,7 @@ pub(super) fn votable<'a>(
     ballot: &Ballot,
     now: Timestamp,
 ) -> Result<(&'a Run, &'a Block), Rejection> {
-    // People also vote on what undoes a step, while nothing else can be asked of the execution.
+    // Votes on compensation steps are accepted while the execution is stopping, unlike most requests.
     let undoes = step(known, &ballot.step).is_some_and(|step| step.undoes.is_some());
     if !undoes || known.stop.is_none() {
         open(known)?;
@@ -142,7 +141,7 @@ pub(super) fn votable<'a>(
     if !rule.names(&ballot.by, known.requester(), opened) {
         return Err(Rejection::NotEligible(ballot.by.id.clone()));
     }
-    // The recorded time is never before the event it follows.
+    // An event's recorded time is never earlier than that of the previous event.
     let at = known.head.time.max(now);
     if at >= block.opened.expires_at {
         return Err(Rejection::ApprovalExpired(block.opened.expires_at));
