@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Follows the section "Production" of deploy/README.md to the letter, from empty hosts to an execution over HTTPS.
+"""Runs the commands in shared/docs/operations/production.md, from empty hosts to an execution over HTTPS.
 
 Each host is a Debian system of its own, with systemd, in a container with a network namespace. What the page
 leaves to the reader is made here: a public certificate, an identity provider with a token, and the copies of
@@ -36,8 +36,9 @@ import network as networks  # noqa: E402
 import rolling  # noqa: E402
 from provider import Provider, openssl  # noqa: E402
 
-PAGE = DEPLOY / "README.md"
-DAY_TWO = HERE / "README.md"
+OPERATIONS = DEPLOY.parent / "shared" / "docs" / "operations"
+PAGE = OPERATIONS / "production.md"
+DAY_TWO = OPERATIONS / "maintenance.md"
 HOSTS = ("n1", "n2", "n3")
 PUBLIC = "control-plane.example.com"
 PROVIDER = "id.example.com"
@@ -62,16 +63,14 @@ class Step:
     hosts: tuple[str, ...]
 
 
-def steps(page: Path, section: str = "") -> Iterator[Step]:
-    """The blocks of a page, or of one of its sections, in their order."""
+def steps(page: Path) -> Iterator[Step]:
+    """Yields the shell blocks of a page in order."""
     text = page.read_text()
-    start = text.index(f"\n## {section}\n") if section else 0
-    end = text.index("\n## ", start + 1) if section else len(text)
-    for fence in re.compile(r"^( *)```(?:sh|shell)\n(.*?)^\1```$", re.MULTILINE | re.DOTALL).finditer(text, start, end):
+    for fence in re.compile(r"^( *)```(?:sh|shell)\n(.*?)^\1```$", re.MULTILINE | re.DOTALL).finditer(text):
         commands = textwrap.dedent(fence[2])
         first = commands.partition("\n")[0]
         hosts = tuple(re.findall(r"\bn\d\b", first)) if first.startswith("# on ") else ()
-        yield Step(f"{page.relative_to(DEPLOY)}:{text[: fence.start()].count(chr(10)) + 1}", commands, hosts)
+        yield Step(f"{page.name}:{text[: fence.start()].count(chr(10)) + 1}", commands, hosts)
 
 
 def debian() -> Path:
@@ -342,7 +341,7 @@ def arguments() -> argparse.Namespace:
     )
     parser.add_argument("packages", type=Path, nargs="+", metavar="DEB",
         help="the packages `control-plane` and `nats-server`, which `just deb` builds")  # fmt: skip
-    parser.add_argument("--day-two", action="store_true", help="follow deploy/production/README.md too")
+    parser.add_argument("--day-two", action="store_true", help="also run the commands in maintenance.md")
     parser.add_argument("--restart", type=float, metavar="R",
         help="then restart everything, one after the other, under R submits a second")  # fmt: skip
     parser.add_argument("--keep", action="store_true", help="wait for Ctrl-C before everything is removed")
@@ -365,7 +364,7 @@ def main() -> int:
         production = Production([package.resolve() for package in given.packages], root)
         print(f"{time.monotonic() - began:5.1f} s  three hosts are up", flush=True)
         said = ""
-        for step in [*steps(PAGE, "Production"), *(steps(DAY_TWO) if given.day_two else ())]:
+        for step in [*steps(PAGE), *(steps(DAY_TWO) if given.day_two else ())]:
             said = production.follow(step)
             where = ", ".join(step.hosts) or "the reader"
             print(f"{time.monotonic() - began:5.1f} s  {step.place} on {where}", flush=True)

@@ -1,5 +1,5 @@
 //! Tokens as well-known providers issue them, with the keys and metadata that the providers
-//! publish. The settings are those that `deploy/identity.md` shows.
+//! publish. The settings are those that `shared/docs/operations/identity-providers.md` shows.
 
 use std::sync::Arc;
 
@@ -80,7 +80,7 @@ fn published(name: &str, key: &SigningKey) -> Value {
 
 /// Reads the settings that the page shows, each for one provider or as a whole file.
 fn told() -> Vec<Value> {
-    let page = include_str!("../../../../deploy/identity.md");
+    let page = include_str!("../../../../shared/docs/operations/identity-providers.md");
     let examples = page.split("```json\n").skip(1);
     let examples = examples.map(|rest| rest.split("```").next().unwrap());
     let examples = examples.map(|text| serde_json::from_str::<Value>(text).unwrap());

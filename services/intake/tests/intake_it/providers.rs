@@ -18,7 +18,7 @@ fn the_schema_of_the_file_is_as_committed() {
 
 #[test]
 fn the_example_that_is_told_is_good() {
-    let told = include_str!("../../../../deploy/identity.md");
+    let told = include_str!("../../../../shared/docs/operations/identity-providers.md");
     let (_, rest) = told.split_once("```json\n").unwrap();
     let (example, _) = rest.split_once("```").unwrap();
     let document = Document::parse(example.as_bytes()).unwrap();
