@@ -1,5 +1,5 @@
-//! The server over HTTP. Each request has a bearer token of its own, which the API checks, and no result
-//! depends on an earlier request. The session id only tells which call a cancellation means.
+//! The MCP server's HTTP endpoint. Each request carries its own bearer token, which the API checks, and no result
+//! depends on an earlier request. The session ID is used only to match a cancellation to its call.
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
@@ -46,29 +46,29 @@ use crate::{
     screen::Screen,
 };
 
-/// The path of the server.
+/// The URL path of the endpoint.
 pub const PATH: &str = "/mcp";
 
-/// Tells clients which identity provider has tokens for this server (RFC 9728).
+/// The path of the metadata that tells clients which identity provider issues tokens for this server (RFC 9728).
 pub const ABOUT: &str = "/.well-known/oauth-protected-resource";
 
 const SESSION_ID: &str = "mcp-session-id";
 
-/// The largest request. It leaves room for the largest input of a step.
+/// The maximum request size. It leaves room for the largest step input.
 pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The largest message that is inspected for `initialize` and `notifications/cancelled`.
 const CONTROL_BYTES_MAX: usize = 16 * 1024;
 
-/// The time at shutdown in which waiting calls report their execution ids, before all streams are closed.
+/// The shutdown grace period in which waiting calls report their execution IDs before all streams are closed.
 const CLOSE_AFTER: Duration = Duration::from_millis(500);
 
-/// The way from a token to the API.
+/// The HTTP endpoint, which turns each request's token into an API client.
 #[derive(Clone)]
 pub struct Door {
-    /// A client without a token. Each request brings one.
+    /// A client without a token. Each request supplies its own.
     bare: Bare,
-    /// The address that agents use.
+    /// The public URL that agents use.
     url: String,
     identity_providers: Arc<[String]>,
     wait: Duration,
@@ -83,7 +83,9 @@ impl Door {
     ) -> Result<Self, Failure> {
         let is_url = |url: &str| url.starts_with("https://") || url.starts_with("http://");
         if !is_url(public_url) {
-            return Err(Failure::Usage(format!("`{public_url}` is no address")));
+            return Err(Failure::Usage(format!(
+                "invalid URL `{public_url}`: it must start with `https://` or `http://`"
+            )));
         }
         Ok(Self {
             bare,
@@ -94,13 +96,13 @@ impl Door {
         })
     }
 
-    /// Sets how long a call waits for an approval, unless the request's URL has the parameter `wait`.
+    /// Sets how long a call waits for approval. The `wait` parameter in a request's URL overrides it.
     #[must_use]
     pub fn with_wait(self, wait: Duration) -> Self {
         Self { wait, ..self }
     }
 
-    /// The routes of the server. What they pass on to the API, the API checks.
+    /// Returns the server's routes. The API validates everything that they forward to it.
     pub fn routes(self, stop: CancellationToken) -> Router {
         let agents = Agents {
             transport: Transport::Http { stop: stop.clone() },
@@ -120,8 +122,8 @@ impl Door {
             .with_legacy_session_mode(false)
             .with_json_response(true)
             .with_cancellation_token(closed)
-            // A page elsewhere has no business here, whatever name it uses for this address. Behind an
-            // ingress the name differs, and the token decides.
+            // Reject cross-origin pages, whichever host name they use for this address. The host is not checked,
+            // because it differs behind an ingress; the token controls access.
             .with_allowed_origins(self.origins())
             .enforce_origin_validation()
             .disable_allowed_hosts();
@@ -136,7 +138,7 @@ impl Door {
             .with_state(self)
     }
 
-    /// The pages that may call: those of this address, under every name that it has on this machine.
+    /// Returns the allowed origins: the public URL and, if it is local, every loopback name.
     fn origins(&self) -> Vec<String> {
         let is_local = ["http://127.0.0.1", "http://[::1]", "http://localhost"];
         let is_local = is_local.iter().any(|local| self.url.starts_with(local));
@@ -145,7 +147,7 @@ impl Door {
         local.chain([self.url.clone()]).collect()
     }
 
-    /// Asks for a token. Where an identity provider is known, clients learn of it here.
+    /// Returns an authentication challenge, which points clients to the identity providers if any are configured.
     fn asks(&self, why: &str) -> Response {
         let challenge = if self.identity_providers.is_empty() {
             "Bearer".to_owned()
@@ -160,7 +162,7 @@ impl Door {
     }
 }
 
-/// Lets a request in if the API knows its token.
+/// Authenticates a request by checking its token with the API.
 async fn identified(State(door): State<Door>, request: Request, next: Next) -> Response {
     let header = request.headers().get(AUTHORIZATION);
     let header = header.and_then(|value| value.to_str().ok());
@@ -173,15 +175,11 @@ async fn identified(State(door): State<Door>, request: Request, next: Next) -> R
     match door.bare.with_token(token.trim()).identified().await {
         Ok(api) => in_session(&door, api, request, next).await,
         Err(Failure::Refused(refusal)) if refusal.status == 401 => {
-            door.asks("the token is not known, or has expired")
+            door.asks("the token is invalid or has expired")
         }
         Err(failure) => {
             let status = StatusCode::SERVICE_UNAVAILABLE;
-            (
-                status,
-                format!("the control plane cannot be asked: {failure}"),
-            )
-                .into_response()
+            (status, format!("cannot query the control plane: {failure}")).into_response()
         }
     }
 }
@@ -191,7 +189,7 @@ struct Parameters {
     wait: Option<u64>,
 }
 
-/// The part of a JSON-RPC message that concerns the session.
+/// The fields of a JSON-RPC message that are needed for session handling.
 #[derive(Deserialize)]
 struct Control {
     method: String,
@@ -199,7 +197,7 @@ struct Control {
     params: Value,
 }
 
-/// Issues a session id, and handles the cancellations and the end of that session.
+/// Issues session IDs, and handles cancellations and session termination.
 async fn in_session(door: &Door, api: Api, request: Request, next: Next) -> Response {
     let wait = match Query::<Parameters>::try_from_uri(request.uri()) {
         Ok(Query(Parameters { wait })) if wait.is_none_or(|wait| wait <= WAIT_S_MAX) => wait,
@@ -242,7 +240,7 @@ async fn in_session(door: &Door, api: Api, request: Request, next: Next) -> Resp
         && let Some(session) = session
         && let Ok(cancelled) = serde_json::from_value::<CancelledNotificationParam>(params)
     {
-        // The client may close this connection at once, which must not abort the cancellation.
+        // Spawn a task, so that the cancellation completes even if the client closes this connection immediately.
         let requests = Arc::clone(&door.requests);
         let cancel = tokio::spawn(async move { requests.cancel(&api, session, cancelled).await });
         let _ = cancel.await;
@@ -258,15 +256,15 @@ async fn about(State(door): State<Door>) -> Json<Value> {
     }))
 }
 
-/// The place where agents are served.
+/// The listener settings of the endpoint.
 pub struct Place {
     pub listen: SocketAddr,
     pub tls: Option<Arc<Tls>>,
-    /// A file that gets the address as soon as agents are served there.
+    /// A file to write the address to once the server is listening.
     pub address_file: Option<PathBuf>,
 }
 
-/// Serves until `stop`.
+/// Serves requests until `stop` is canceled.
 pub async fn serve(
     door: Door,
     place: Place,
@@ -280,7 +278,7 @@ pub async fn serve(
     } = place;
     let listener = TcpListener::bind(listen).await;
     let listener =
-        listener.map_err(|error| Failure::Usage(format!("cannot listen at {listen}: {error}")))?;
+        listener.map_err(|error| Failure::Usage(format!("cannot listen on {listen}: {error}")))?;
     let address = listener.local_addr().map_err(anyhow::Error::new)?;
     if let Some(file) = address_file {
         tell_address(&file, address)
@@ -289,7 +287,7 @@ pub async fn serve(
     let scheme = if tls.is_some() { "https" } else { "http" };
     let url = format!("{scheme}://{address}{PATH}");
     screen.answer(&json!({ "url": url }), || {
-        format!("agents are served at {url}")
+        format!("serving agents at {url}")
     });
     let routes = door.routes(stop.clone());
     server::serve(listener, tls, routes, stop, Bounds::default()).await;

@@ -1,4 +1,4 @@
-//! The server's side of the protocol.
+//! Handles MCP requests.
 
 use std::{fmt::Write as _, sync::Arc, time::Duration};
 
@@ -29,28 +29,28 @@ use super::{
 };
 use crate::{api::Api, feed::Feed};
 
-/// What a model should know before it calls anything.
+/// The instructions that a model receives before it calls any tool.
 const INSTRUCTIONS: &str = "Policy evaluates every tool call before it has an effect. Most calls run at once, \
     some wait for a person's approval, and some are denied with the reason. A pending call returns an \
     execution id and an approval link: get its result with `wait_for_result`, and do not call the tool \
     again. Use `submit_plan` for several steps that belong together, so that approvers see the whole plan.";
 
-/// The feed of the events that change the installed actions.
+/// The feed of events that change the set of installed actions.
 const SKILL_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled";
 
 #[derive(Clone)]
 pub struct Agents {
     pub transport: Transport,
-    /// The address in approval links.
+    /// The base URL of approval links.
     pub console_url: String,
-    /// How long a call waits for an approval.
+    /// How long a call waits for approval.
     pub wait: Duration,
     pub requests: Arc<Requests>,
 }
 
 #[derive(Clone)]
 pub enum Transport {
-    /// One session with one identity.
+    /// A single session with a single identity.
     Stdio(Arc<Api>),
     /// Each request has an [`HttpCaller`].
     Http { stop: CancellationToken },
@@ -89,8 +89,8 @@ impl Agents {
         })
     }
 
-    /// Our instructions, followed by those of the attached servers. A client can connect while the control
-    /// plane is unavailable, and then gets only ours.
+    /// Returns this server's instructions, followed by those of the attached servers. A client that connects while
+    /// the control plane is unavailable gets only the former.
     async fn instructions(&self, context: RequestContext<RoleServer>) -> Result<String, ErrorData> {
         let attached = catalogue::attached(&self.request(context)?.api).await;
         let mut all = INSTRUCTIONS.to_owned();
@@ -153,7 +153,7 @@ impl ServerHandler for Agents {
         tokio::spawn(async move {
             let mut changes = Feed::endless(&api, SKILL_CHANGES.to_owned(), false);
             while let Ok(Some(_)) = changes.next().await {
-                // Sending fails only once the client has gone, which ends the process.
+                // Sending fails only after the client disconnects, which also ends the process.
                 let _ = context.peer.notify_tool_list_changed().await;
                 let _ = context.peer.notify_prompt_list_changed().await;
                 let _ = context.peer.notify_resource_list_changed().await;
@@ -317,7 +317,7 @@ impl ServerHandler for Agents {
         context: RequestContext<RoleServer>,
     ) -> Result<(), ErrorData> {
         let id = plans::parse_execution_id(&params.task_id)?;
-        let reason = "the agent cancelled its task".to_owned();
+        let reason = "the agent canceled its task".to_owned();
         let cancelled = requests::cancel(&self.request(context)?.api, id, reason).await;
         cancelled.map_err(|failure| protocol_error(&failure))
     }

@@ -1,4 +1,4 @@
-//! Keeps the digits of long numbers between an agent and `rmcp`, see [`bridge::mcp::numbers`].
+//! Preserves the precision of long numbers between an agent and `rmcp`. See [`bridge::mcp::numbers`].
 
 use std::{borrow::Cow, io};
 
@@ -22,10 +22,11 @@ use super::door::REQUEST_BYTES_MAX;
 
 const BUFFER_BYTES: usize = 64 * 1024;
 
-/// The method that replaces an unreadable request. Its parameter `error` is returned to the client.
+/// The method that replaces an unparsable request. Its `error` parameter is returned to the client.
 pub const UNREADABLE: &str = "control-plane/unreadable";
 
-/// Prepares a message from standard input for `rmcp`, which would never respond to a request with half of a surrogate pair.
+/// Preprocesses a message from standard input. Without this, `rmcp` would never respond to a request that contains
+/// a lone surrogate.
 fn read(message: Vec<u8>) -> Vec<u8> {
     let Cow::Owned(repaired) = without_lone_surrogates(&message) else {
         return tag(message);
@@ -42,7 +43,7 @@ fn read(message: Vec<u8>) -> Vec<u8> {
     format!("{request}\n").into_bytes()
 }
 
-/// The transport on standard input and output, and the task that ends once all output is written.
+/// Returns the stdio transport, and a task that finishes once all output is written.
 pub fn stdio() -> ((DuplexStream, DuplexStream), JoinHandle<io::Result<()>>) {
     let (requests, to_server) = duplex(BUFFER_BYTES);
     let (responses, from_server) = duplex(BUFFER_BYTES);
@@ -51,11 +52,11 @@ pub fn stdio() -> ((DuplexStream, DuplexStream), JoinHandle<io::Result<()>>) {
     ((requests, responses), writing)
 }
 
-/// The middleware for HTTP.
+/// Applies the same number conversion as HTTP middleware.
 pub async fn convert(request: Request, next: Next) -> Response {
     let (mut parts, body) = request.into_parts();
     let Ok(message) = to_bytes(body, REQUEST_BYTES_MAX).await else {
-        let error = format!("the request is incomplete, or larger than {REQUEST_BYTES_MAX} bytes");
+        let error = format!("the request is incomplete or larger than {REQUEST_BYTES_MAX} bytes");
         return (StatusCode::PAYLOAD_TOO_LARGE, error).into_response();
     };
     parts.headers.remove(CONTENT_LENGTH);
@@ -69,7 +70,7 @@ pub async fn convert(request: Request, next: Next) -> Response {
             Err(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
         }
     } else {
-        // Each frame of a stream is one whole event.
+        // Each frame of a stream contains exactly one event.
         Body::from_stream(body.into_data_stream().map_ok(untag))
     };
     Response::from_parts(parts, body)

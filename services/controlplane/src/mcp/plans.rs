@@ -1,6 +1,6 @@
-//! The built-in tools: submit a plan, preview its verdict, and get the result of an execution or cancel it.
+//! The built-in tools: submit a plan, preview its verdict, get an execution's result, and cancel an execution.
 //!
-//! Their schemas convert to the strict mode of function calling, which has no open objects and sends `null`
+//! Their schemas are compatible with strict function calling, which does not allow open objects and sends `null`
 //! for optional fields.
 
 use std::{sync::Arc, time::Duration};
@@ -46,8 +46,7 @@ pub fn tools() -> [Tool; 5] {
     let plan = || {
         // An object is accepted too, but strict mode cannot describe one with arbitrary fields.
         let plan = json!({ "type": "string", "description": PLAN_FORMAT });
-        let text =
-            json!({ "type": "string", "description": "The goal, in words. Approvers read this." });
+        let text = json!({ "type": "string", "description": "The goal, in plain language. Approvers read this." });
         schema(&json!({ "text": text, "plan": plan }), &["text", "plan"])
     };
     let id = json!({ "type": "string", "description": "The execution id of a pending call." });
@@ -67,7 +66,8 @@ pub fn tools() -> [Tool; 5] {
         Tool::new(
             PREVIEW,
             "Return the policy verdict for a plan without running it: allowed, requires approval, or \
-             blocked. The steps are added up in budgets, except those after a condition or a wait.",
+             blocked. The preview counts the steps together against budgets, except for steps that follow a \
+             condition or a wait.",
             plan(),
         )
         .with_annotations(reads()),
@@ -106,7 +106,7 @@ pub fn is_built_in(name: &str) -> bool {
     [SUBMIT, PREVIEW, GET, WAIT, CANCEL].contains(&name)
 }
 
-/// Calls a built-in tool. Invalid arguments give an error result, which a model can read and correct.
+/// Calls a built-in tool. Invalid arguments produce an error result, which a model can read and correct.
 pub async fn call(
     request: Request,
     name: &str,
@@ -128,7 +128,7 @@ pub async fn call(
     })
 }
 
-/// The response to a tool call that submitted an intent.
+/// Builds the response to a tool call that submitted an intent.
 pub fn respond(
     request: &Request,
     outcome: Outcome,
@@ -184,9 +184,9 @@ async fn submit(
     respond(request, request.submit(intent).await?, false)
 }
 
-/// Replaces the names of tools with those of their actions.
+/// Replaces the tool names in a draft with action references.
 async fn resolve_tool_names(request: &Request, draft: &mut Value) -> Result<(), ErrorData> {
-    /// A longer plan does not compile.
+    /// The compiler rejects longer plans.
     const STEPS_MAX: usize = 256;
     let steps = draft.get_mut("steps").and_then(Value::as_array_mut);
     for step in steps.into_iter().flatten().take(STEPS_MAX) {
@@ -234,7 +234,7 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
         return Ok(CallToolResult::success(vec![ContentBlock::text(text)]).into());
     }
     if !output.execution.status.is_terminal() {
-        let reason = "the agent cancelled its call".to_owned();
+        let reason = "the agent canceled its call".to_owned();
         match requests::cancel(&request.api, id, reason).await {
             Err(failure) if !requests::has_ended(&failure) => {
                 return Err(invalid(failure.to_string()));
@@ -242,7 +242,7 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
             Ok(()) | Err(_) => output = request.wait_for(id, Patience::Brief, false).await?,
         }
     }
-    // The tool may have run in the meantime, so the caller gets the real result.
+    // The tool may have run in the meantime, in which case the caller gets its actual result.
     request.collect(&output).await;
     Response::by_id(&output, &request.console_url)
         .cancel_result()
@@ -254,7 +254,7 @@ async fn wait(mut request: Request, arguments: &Arguments) -> Result<CallToolRes
     if let Some(seconds) = arguments.get("waitSeconds").and_then(Value::as_u64) {
         request.wait = Duration::from_secs(seconds.min(WAIT_S_MAX));
     }
-    // An unknown id is reported at once.
+    // Fetch first, so that an unknown ID is reported immediately.
     let mut output = request.get(id, None).await?;
     if !output.execution.status.is_terminal() {
         output = request.wait_for(id, Patience::Brief, false).await?;

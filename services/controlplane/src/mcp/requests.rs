@@ -1,6 +1,7 @@
-//! The unfinished calls of each session, so that a cancellation or a closed session reaches their executions.
+//! Tracks the unfinished calls of each session, so that a cancellation or a closed session reaches their
+//! executions.
 //!
-//! This is the server's only memory. If it is lost, or another replica receives the cancellation, the
+//! This is the server's only in-memory state. If it is lost, or another replica receives the cancellation, the
 //! execution continues as if the caller had disconnected.
 
 use std::{
@@ -20,13 +21,13 @@ use rmcp::model::{CancelledNotificationParam, RequestId};
 
 use crate::{api::Api, failure::Failure};
 
-/// The most calls that are remembered. The oldest is forgotten first.
+/// The maximum number of tracked calls. The oldest is evicted first.
 const ENTRIES_MAX: usize = 4096;
 
-/// The longest reason of a cancellation that is recorded.
+/// The maximum length of a recorded cancellation reason.
 const REASON_CHARS_MAX: usize = 200;
 
-/// Identifies a session of one principal.
+/// The key of one principal's session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SessionKey(Digest);
 
@@ -42,22 +43,22 @@ pub struct Requests(Mutex<VecDeque<Entry>>);
 
 struct Entry {
     session: SessionKey,
-    /// A digest, because a client chooses the id and its length.
+    /// A digest of the request ID, because the client controls the ID and its length.
     request: Digest,
     state: State,
 }
 
 enum State {
-    /// The request started this execution, so cancelling the request cancels it.
+    /// The request started this execution, so canceling the request cancels the execution.
     Started(ExecutionId),
     /// The request only waits for an execution that another request started.
     Joined(ExecutionId),
-    /// The client has cancelled the request, for this reason.
+    /// The client canceled the request for this reason.
     Cancelled(String),
 }
 
 impl Requests {
-    /// Remembers the execution of a request. Cancels it if the request was cancelled in the meantime.
+    /// Tracks a request's execution. Cancels the execution if the request has already been canceled.
     pub async fn add(
         &self,
         api: &Api,
@@ -78,7 +79,7 @@ impl Requests {
         }
     }
 
-    /// Returns whether the client has cancelled a request, and will therefore ignore its response.
+    /// Returns true if the client has canceled the request and will therefore ignore its response.
     pub fn is_cancelled(&self, session: &SessionKey, request: &RequestId) -> bool {
         let request = digest(request);
         let is_same = |entry: &&Entry| entry.session == *session && entry.request == request;
@@ -89,20 +90,20 @@ impl Requests {
             .is_some_and(|entry| entry.execution().is_none())
     }
 
-    /// Forgets an execution whose result was returned.
+    /// Stops tracking an execution whose result was returned.
     pub fn finish(&self, execution: ExecutionId) {
         self.entries()
             .retain(|it| it.execution() != Some(execution));
     }
 
-    /// Handles `notifications/cancelled`, also if the request has responded that it is pending.
+    /// Handles `notifications/cancelled`, even if the request has already been reported as pending.
     pub async fn cancel(&self, api: &Api, session: SessionKey, about: CancelledNotificationParam) {
         let Some(request) = about.request_id else {
             return;
         };
         let reason = about.reason.as_deref().unwrap_or("no reason given");
         let reason: String = reason.chars().take(REASON_CHARS_MAX).collect();
-        let reason = format!("the MCP client cancelled the call: {reason}");
+        let reason = format!("the MCP client canceled the call: {reason}");
         match self.replace(&session, &request, State::Cancelled(reason.clone())) {
             Some(State::Started(execution)) => log_failure(cancel(api, execution, reason).await),
             Some(State::Joined(execution)) => {
@@ -112,7 +113,7 @@ impl Requests {
         }
     }
 
-    /// Reports that the caller of each unfinished execution of a session has disconnected.
+    /// Reports the caller as disconnected for each unfinished execution of a session.
     pub async fn close(&self, api: &Api, session: &SessionKey) {
         let mut executions = Vec::new();
         self.entries().retain(|entry| {
@@ -171,8 +172,7 @@ pub async fn cancel(api: &Api, execution_id: ExecutionId, reason: String) -> Res
     Ok(())
 }
 
-/// Records the state of the caller. If that fails, an identical call returns the same result again, marked
-/// as replayed.
+/// Records the caller's state. If this fails, an identical call returns the same result again, marked as replayed.
 pub async fn report(api: &Api, execution_id: ExecutionId, state: CallerState) {
     let input = CallerReportInput {
         execution_id,
@@ -182,12 +182,12 @@ pub async fn report(api: &Api, execution_id: ExecutionId, state: CallerState) {
     log_failure(reported.await.map(drop));
 }
 
-/// Returns whether a cancellation lost the race against the end of its execution.
+/// Returns true if a cancellation failed because the execution had already finished.
 pub fn has_ended(failure: &Failure) -> bool {
     matches!(failure, Failure::Refused(refusal) if refusal.code == "EXECUTION_ENDED")
 }
 
-/// Logs a failure that no response can carry.
+/// Logs a failure that cannot be returned in a response.
 pub fn log_failure(result: Result<(), Failure>) {
     match result {
         Ok(()) => {}

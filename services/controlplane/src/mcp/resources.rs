@@ -1,5 +1,5 @@
 //! Resources and prompts of attached MCP servers. Prompts and resource templates are listed from the signed
-//! manifest. Everything that reaches a server is a governed read.
+//! manifest. Every request that reaches a server runs as a read action, subject to policy.
 
 use std::cmp::Reverse;
 
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::api::Api;
 
-/// The field of a resource list's `_meta` with the reason for each skill that is missing from the list.
+/// The `_meta` field of a resource list that explains why each missing skill was omitted.
 const UNAVAILABLE: &str = "control-plane/unavailable";
 
 pub async fn list_prompts(api: &Api) -> Result<ListPromptsResult, ErrorData> {
@@ -56,7 +56,7 @@ pub async fn list_templates(api: &Api) -> Result<ListResourceTemplatesResult, Er
     Ok(ListResourceTemplatesResult::with_all_items(all))
 }
 
-/// Lists the resources of all servers. One that is denied or unavailable does not hide the others.
+/// Lists the resources of all servers. A denied or unavailable server does not prevent listing the others.
 pub async fn list(request: &Request) -> Result<ListResourcesResult, ErrorData> {
     let mut actions = catalogue::attached(&request.api).await?.actions;
     actions.retain(|action| matches!(action.mcp, Some(McpListing::ListResources {})));
@@ -83,8 +83,7 @@ pub async fn list(request: &Request) -> Result<ListResourcesResult, ErrorData> {
     Ok(all)
 }
 
-/// Reads a resource from the server with the longest matching URI prefix. Servers that match equally well
-/// are tried in the order of their skills.
+/// Reads a resource from the server with the longest matching URI prefix. Ties are tried in skill order.
 pub async fn read_resource(request: &Request, uri: &str) -> Result<ReadResourceResult, ErrorData> {
     let actions = catalogue::attached(&request.api).await?.actions;
     let ranked = actions.iter().filter_map(|action| {

@@ -1,4 +1,4 @@
-//! The response to a call: the tool's own result, or the reason why there is none.
+//! Builds the response to a call: the tool's own result, or the reason why there is none.
 
 use bridge::mcp::native::NativeResult;
 use contracts::{
@@ -17,7 +17,7 @@ use rmcp::{
 };
 use serde_json::{Map, Value, json};
 
-/// The id of the only step of a call.
+/// The ID of a call's only step.
 pub const STEP: &str = "call";
 
 /// The location of a call's arguments in its plan.
@@ -26,24 +26,25 @@ const ARGUMENTS: &str = "/steps/0/with";
 /// The field of a result's `_meta` that describes its execution.
 const EXECUTION: &str = "control-plane/execution";
 
-/// The time after which a client polls a task again.
+/// The interval at which a client polls a task.
 const POLL_MS: u64 = 2_000;
 
-/// The most characters of corrected arguments that a result quotes.
+/// The maximum length of the corrected arguments quoted in a result.
 const CORRECTION_CHARS_MAX: usize = 4000;
 
-const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, including any that were undone.";
+const PARTIAL: &str = "Do NOT submit this plan again, which would repeat its completed steps. Submit only the missing steps, \
+ including any that were rolled back.";
 
 /// Whether an earlier, identical request started the execution.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Replay {
     No,
     Yes,
-    /// The caller has made other changes since then, so it may want the effect again.
+    /// It did, but the caller has made other changes since then and may want the effect to be repeated.
     Stale,
 }
 
-/// How to respond about one execution.
+/// The data needed to build a response about one execution.
 pub struct Response<'a> {
     pub output: &'a GetOutput,
     pub console_url: &'a str,
@@ -53,7 +54,7 @@ pub struct Response<'a> {
 }
 
 impl<'a> Response<'a> {
-    /// The response to a request for an execution by its id.
+    /// Creates the response for an execution that was requested by ID.
     pub const fn by_id(output: &'a GetOutput, console_url: &'a str) -> Self {
         Self {
             output,
@@ -63,7 +64,7 @@ impl<'a> Response<'a> {
         }
     }
 
-    /// The state of the execution and the outputs so far.
+    /// Returns the execution's state and its outputs so far.
     pub fn status_result(&self) -> CallToolResult {
         let is_failed = matches!(
             self.output.execution.status,
@@ -78,7 +79,7 @@ impl<'a> Response<'a> {
         self.with_meta(result)
     }
 
-    /// The result of a tool. The error is the attached server's own.
+    /// Returns the tool's result. An `Err` is the attached server's own error.
     pub fn tool_result(&self) -> Result<CallToolResult, ErrorData> {
         let is_ended = self.output.execution.status.is_terminal();
         let mut result = if is_ended {
@@ -129,7 +130,8 @@ impl<'a> Response<'a> {
         Ok(self.with_meta(result))
     }
 
-    /// The result of a request to cancel. It is a success only if the execution has ended without any effect.
+    /// Returns the result of a cancellation request. It reports a successful cancellation only if the execution
+    /// finished without any effect.
     pub fn cancel_result(&self) -> Result<CallToolResult, ErrorData> {
         let record = &self.output.execution;
         let is_cancelled = record
@@ -143,7 +145,7 @@ impl<'a> Response<'a> {
         };
         if is_cancelled && !record.steps.iter().flatten().any(has_run) {
             let text = format!(
-                "Execution {} is cancelled. Nothing was done.",
+                "Execution {} was canceled. Nothing was executed.",
                 record.execution_id
             );
             return Ok(self.with_meta(CallToolResult::success(vec![ContentBlock::text(text)])));
@@ -151,7 +153,7 @@ impl<'a> Response<'a> {
         self.tool_result()
     }
 
-    /// What approvers and operators have changed in a finished execution.
+    /// Returns notes on what approvers and operators changed in a finished execution.
     fn notes(&self) -> impl Iterator<Item = ContentBlock> {
         let record = &self.output.execution;
         let steps = record
@@ -169,7 +171,8 @@ impl<'a> Response<'a> {
         result
     }
 
-    /// The output of a prompt or resource action. These requests can report a problem only as an error.
+    /// Returns the output of a prompt or resource action. These requests can report a problem only as a protocol
+    /// error.
     pub fn output(&self) -> Result<Value, ErrorData> {
         let values = call_values(self.output);
         if let Some(output) = values.and_then(|values| values.output.clone()) {
@@ -193,7 +196,8 @@ impl<'a> Response<'a> {
         Err(ErrorData::internal_error(message, Some(data)))
     }
 
-    /// Without this note, the model would take the result for that of its own arguments.
+    /// Returns a note about corrected arguments. Without it, the model would assume that the result is for the
+    /// arguments it sent.
     fn correction(&self, step: &StepSummary) -> Option<String> {
         let Corrected { by, reason, .. } = step.corrected.as_ref()?;
         let mut values = self.output.values.iter().flatten();
@@ -275,7 +279,8 @@ impl<'a> Response<'a> {
     }
 }
 
-/// Without this note, the model would take an operator's statement for the tool's response.
+/// Returns a note about a manual resolution. Without it, the model would mistake an operator's statement for the
+/// tool's response.
 fn resolution(step: &StepSummary) -> Option<String> {
     let resolved = step.resolved.as_ref();
     let Resolved { by, reason, .. } = resolved.filter(|it| it.resolution == Resolution::Done)?;
@@ -293,8 +298,8 @@ fn has_omitted_output(output: &GetOutput) -> bool {
     value == Some(&json!({})) && steps.any(|step| resolution(step).is_some())
 }
 
-/// Returns whether an effect may have happened without any response from the tool. A tool that reported an
-/// error has responded: its caller knows as much as after a direct call.
+/// Returns true if an effect may have happened without any response from the tool. An error from the tool counts as
+/// a response, because the caller then knows as much as it would after a direct call.
 pub fn is_unknown(output: &GetOutput) -> bool {
     let mut steps = output.execution.steps.iter().flatten();
     steps.any(|step| {
@@ -305,7 +310,7 @@ pub fn is_unknown(output: &GetOutput) -> bool {
     })
 }
 
-/// Returns whether a plan has ended with some of its steps completed, which a repetition would run again.
+/// Returns true if a plan failed after completing some steps, which resubmitting it would repeat.
 pub fn is_partial(output: &GetOutput) -> bool {
     let mut steps = output.execution.steps.iter().flatten();
     output.execution.status == Status::Failed
@@ -313,7 +318,7 @@ pub fn is_partial(output: &GetOutput) -> bool {
         && steps.any(StepSummary::has_lasting_effect)
 }
 
-/// The sentences that describe the state of an execution.
+/// Returns the explanations of an execution's state.
 pub fn reasons(output: &GetOutput) -> impl Iterator<Item = &Explained> {
     output.explanation.iter().flatten()
 }
@@ -322,7 +327,7 @@ pub fn error(message: impl Into<String>) -> CallToolResult {
     CallToolResult::error(vec![ContentBlock::text(message)])
 }
 
-/// A result with structured content, and the same JSON as text.
+/// Returns a result with structured content and the same JSON as text.
 fn structured(value: Value) -> CallToolResult {
     let text = ContentBlock::text(decimal::untag(&value.to_string()));
     let mut result = CallToolResult::success(vec![text]);
@@ -330,13 +335,13 @@ fn structured(value: Value) -> CallToolResult {
     result
 }
 
-/// An execution, for a caller who requests it by its id.
+/// Summarizes an execution for a caller that requested it by ID.
 fn summary(output: &GetOutput) -> Value {
     let record = &output.execution;
     let outputs = output.values.iter().flatten();
     let outputs = outputs.filter_map(|it| Some((it.step_id.to_string(), it.output.clone()?)));
     let steps = record.steps.iter().flatten();
-    // No step of a preview runs, so its verdict is more useful than its status.
+    // A preview runs no steps, so their verdicts are more useful than their statuses.
     let is_preview = record.mode == Some(Mode::Observe);
     let state = |step: &StepSummary| {
         if is_preview {
@@ -346,7 +351,7 @@ fn summary(output: &GetOutput) -> Value {
         }
     };
     let steps = steps.map(|step| (step.id.to_string(), state(step)));
-    // The advice to retry is for operators. An agent can only submit again, which runs every step.
+    // The advice to retry is meant for operators. An agent can only resubmit, which runs every step again.
     let mut explanation = output.explanation.clone();
     for failed in explanation
         .iter_mut()
@@ -382,7 +387,7 @@ pub fn task(output: &GetOutput) -> Task {
     }
 }
 
-/// The result of an execution that did not complete. If some steps did, it includes their outputs.
+/// Returns the result of an execution that did not complete, including the outputs of any completed steps.
 fn failed(output: &GetOutput) -> CallToolResult {
     let mut result = error(failure(output));
     if output.values.iter().flatten().any(|it| it.output.is_some()) {
@@ -391,7 +396,7 @@ fn failed(output: &GetOutput) -> CallToolResult {
     result
 }
 
-/// The reason why an execution did not complete, in words that a model can act on.
+/// Explains why an execution did not complete, in terms that a model can act on.
 fn failure(output: &GetOutput) -> String {
     let record = &output.execution;
     let findings: Vec<&Finding> = record.findings.iter().flatten().collect();
@@ -403,7 +408,7 @@ fn failure(output: &GetOutput) -> String {
              an identical call returns this message until an operator resolves the execution. Only if you know \
              that the tool has stopped and that nothing happened, {}",
             if is_partial(output) {
-                "submit only the missing steps, including any that were undone: this plan has completed steps."
+                "submit only the missing steps, including any that were rolled back: this plan has completed steps."
             } else {
                 "call `cancel_execution` with this id, and then repeat the call."
             }
@@ -413,8 +418,8 @@ fn failure(output: &GetOutput) -> String {
         lines.push(state(output));
         lines.extend(is_partial(output).then(|| PARTIAL.to_owned()));
     } else {
-        lines.push("Nothing was done, because of these errors:".to_owned());
-        // The caller of one tool knows nothing of steps.
+        lines.push("Nothing was executed because of these errors:".to_owned());
+        // Strip the step prefix from paths, because the caller of a single tool is not aware of steps.
         lines.extend(findings.iter().map(|finding| {
             let path = finding.path.strip_prefix(ARGUMENTS);
             let path = path.map(|path| path.strip_prefix("/$literal").unwrap_or(path));
@@ -429,14 +434,14 @@ fn failure(output: &GetOutput) -> String {
 }
 
 fn state(output: &GetOutput) -> String {
-    // The sentence about a failure includes the unknown outcomes.
+    // The explanation of a failure already covers unknown outcomes.
     let is_failed = output.execution.status == Status::Failed;
     let reasons = reasons(output).filter(|it| !(is_failed && it.kind == Standing::InDoubt));
     let sentences: Vec<&str> = reasons.map(|it| it.text.as_str()).collect();
     sentences.join(" ")
 }
 
-/// The result of a finished execution. A step that completed counts even if its run was cancelled.
+/// Returns the result of a finished execution. A completed step counts even if its run was canceled.
 fn ended(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
     let value = call_values(output).and_then(|values| values.output.as_ref());
     match (native(output), value) {
@@ -450,14 +455,14 @@ fn ended(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
     }
 }
 
-/// The values of the only step, if the execution is the call of one action.
+/// Returns the values of the only step, if the execution is a single action call.
 fn call_values(output: &GetOutput) -> Option<&StepValues> {
     let steps = output.execution.steps.as_ref()?;
     let mut values = output.values.iter().flatten();
     values.find(|it| steps.len() == 1 && it.step_id.as_str() == STEP)
 }
 
-/// The attached server's response, unless an earlier attempt has an unknown outcome.
+/// Returns the attached server's response, unless an earlier attempt has an unknown outcome.
 fn native(output: &GetOutput) -> Option<NativeResult> {
     let values = call_values(output).filter(|_| !is_unknown(output))?;
     NativeResult::decode(values.native.as_ref()?, values.output.as_ref())

@@ -1,18 +1,18 @@
-//! Schemas in a form that MCP clients and model APIs accept. Some of them reject the whole tool list because
-//! of one unusual schema. An ordinary schema is listed unchanged, and the planner always validates against
+//! Converts schemas to a form that MCP clients and model APIs accept. Some of them reject the whole tool list
+//! because of one unusual schema. Ordinary schemas are listed unchanged, and the planner always validates against
 //! the original.
 
 use serde_json::{Map, Value, json};
 
 type Object = Map<String, Value>;
 
-/// Keywords that the APIs of models reject at the top of an input schema.
+/// Keywords that model APIs reject at the top level of an input schema.
 const COMBINATORS: [&str; 3] = ["allOf", "anyOf", "oneOf"];
 
-/// How many references and combinators are followed from the top of a schema.
+/// The maximum number of references and combinator branches followed from the top level of a schema.
 const MERGED_MAX: usize = 64;
 
-/// An input schema as one object with properties.
+/// Flattens an input schema into a single object with properties.
 pub fn input(original: &Value) -> Object {
     let mut schema = original.as_object().cloned().unwrap_or_default();
     let mut parts = Vec::new();
@@ -28,7 +28,7 @@ pub fn input(original: &Value) -> Object {
     schema
 }
 
-/// An output schema, or `None` if it does not describe an object or if clients cannot compile it.
+/// Returns the output schema, or `None` if it does not describe an object or clients cannot compile it.
 pub fn output(original: &Value) -> Option<Object> {
     let mut schema = original.as_object()?.clone();
     if schema.get("type") != Some(&json!("object")) || !is_portable(original, original) {
@@ -62,7 +62,7 @@ fn collect_parts<'a>(
     }
 }
 
-/// Adds the properties of all parts. A property that differs between parts accepts each of their forms.
+/// Merges the properties of all parts. A property that differs between parts accepts any of their schemas.
 fn merge(schema: &mut Object, parts: &[(&Value, bool)]) {
     let own = Value::Object(schema.clone());
     let mut forms: Vec<(&String, Vec<&Value>)> = Vec::new();
@@ -128,7 +128,7 @@ fn is_portable(root: &Value, part: &Value) -> bool {
     }
 }
 
-/// Rejects the usual syntax of other dialects: inline flags, `(?P<name>`, and escapes such as `\A` or `\_`.
+/// Rejects common syntax from other regex dialects: inline flags, `(?P<name>`, and escapes such as `\A` or `\_`.
 fn is_portable_pattern(pattern: &str) -> bool {
     let mut rest = pattern.chars();
     let mut is_in_class = false;

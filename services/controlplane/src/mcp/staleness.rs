@@ -17,13 +17,13 @@ use serde_json::json;
 use super::{call, catalogue};
 use crate::api::Api;
 
-/// The most later executions that are inspected.
+/// The maximum number of later executions to inspect.
 const LATER_MAX: u32 = 200;
 
-/// Returns whether the caller may have changed something since the execution completed. Every skill counts,
-/// because several can work on the same data. Without the right to list executions, nothing is stale.
+/// Returns true if the caller may have changed something since the execution completed. All skills count, because
+/// several can operate on the same data. Returns false if the caller is not allowed to list executions.
 pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
-    // A cancellation may have come too late to stop the call.
+    // A cancellation may have arrived too late to stop the call.
     let is_done =
         |step: &StepSummary| step.undoes.is_some() || step.status == StepStatus::Completed;
     let is_success = record.status == Status::Completed
@@ -42,7 +42,7 @@ async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
     });
     let mut called = BTreeSet::new();
     for execution in later {
-        // A single call has no effect before it ends, but an unfinished plan may have completed steps.
+        // A single call has no effect until it finishes, but an unfinished plan may have completed steps.
         let Some(action) = execution.text.as_deref().and_then(call::action_in) else {
             return Some(true);
         };

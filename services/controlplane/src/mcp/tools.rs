@@ -1,4 +1,4 @@
-//! Installed actions as tools of the protocol.
+//! Presents installed actions as MCP tools.
 
 use std::sync::Arc;
 
@@ -15,14 +15,14 @@ use serde_json::{Value, json};
 use super::{catalogue, plans, schema};
 use crate::api::Api;
 
-/// The field of a tool's `_meta` with the name of its action in plans.
+/// The `_meta` field of a tool that holds the action name used in plans.
 const ACTION: &str = "control-plane/action";
 
 /// The label of actions that call an HTTP API. Their responses may deviate from the schema, and a client
 /// would then report a successful call as an error.
 const HTTP: &str = "http";
 
-/// A page ends after this many tools. Many clients read only the first page.
+/// The number of tools after which a page ends. It is large because many clients read only the first page.
 const PAGE_TOOLS: usize = 2000;
 
 pub async fn list(api: &Api, mut cursor: Option<String>) -> Result<ListToolsResult, ErrorData> {
@@ -43,7 +43,7 @@ pub async fn list(api: &Api, mut cursor: Option<String>) -> Result<ListToolsResu
     Ok(result)
 }
 
-/// The action as a tool. `None` if it stands for a prompt or for resources.
+/// Converts an action to a tool. Returns `None` if the action represents a prompt or resources.
 pub fn tool(action: &ActionSummary) -> Option<Tool> {
     let mut tool = match &action.mcp {
         None => derived(action),
@@ -74,7 +74,7 @@ pub fn tool(action: &ActionSummary) -> Option<Tool> {
     Some(tool)
 }
 
-/// Title and hints for an action that no MCP server has described.
+/// Derives a title and hints for an action that has no MCP listing.
 fn derived(action: &ActionSummary) -> Tool {
     let is_read = action.effect == Effect::Read;
     let hints = ToolAnnotations::new()
