@@ -1,4 +1,4 @@
-//! Publishing messages to a stream, and finding out whether they were stored.
+//! Publishes events to a stream and determines whether they were stored.
 
 use contracts::{
     envelope::Envelope,
@@ -22,20 +22,20 @@ use crate::{
     stored::Raw,
 };
 
-/// The result of storing the events of one decision in one go.
+/// The result of storing the events of one decision as a batch.
 enum Together {
     Stored,
-    /// The outcome is unknown: some, all or none of the events may be stored. Holds the outcome of the
-    /// attempt as a group.
+    /// The outcome is unknown: some, all or none of the events may be stored. Contains the outcome of the group
+    /// commit attempt.
     Unknown(Outcome),
     NotTried,
 }
 
-/// The state of the log after a conflict.
+/// What the log contains at the conflicting version.
 enum Look {
     Own(u64),
     Other,
-    /// No event is stored at this version: an append with the same guard is in process, or the broker failed.
+    /// No event is stored at this version: a competing append is in flight, or the broker failed.
     Nothing,
 }
 
@@ -45,7 +45,7 @@ impl JetStreamJournal {
             .await
     }
 
-    /// Stores the events of one decision in one go if possible, else one by one.
+    /// Stores the events of one decision as a batch if possible, and otherwise one at a time.
     pub(super) async fn append_events(
         &self,
         envelopes: &[Envelope],
@@ -61,9 +61,8 @@ impl JetStreamJournal {
         let mut stored = 0;
         for envelope in envelopes {
             if stored > 0 && is_over(until) {
-                // The deadline has passed, so this event is not started. It may still have been stored
-                // together with the first. The caller must know, or it would take the event for the work of
-                // another process.
+                // The deadline has passed, so do not append this event. It may already have been stored with the
+                // first one. The caller must be told, or it would attribute the event to another process.
                 if may_be_stored && self.is_stored_as_sent(envelope).await {
                     stored += 1;
                     continue;
@@ -71,7 +70,7 @@ impl JetStreamJournal {
                 break;
             }
             let (begun, joined) = alone.take().unzip();
-            // All events were decided on the state known at the start.
+            // All events were decided from the state known at the start.
             let begun = begun.unwrap_or_else(|| Begun {
                 at: Instant::now(),
                 ..asked
@@ -84,7 +83,7 @@ impl JetStreamJournal {
         Ok(stored)
     }
 
-    /// Stores the events in one commit with others, or in a pipeline.
+    /// Stores the events in a group commit or a pipeline.
     async fn append_together(
         &self,
         envelopes: &[Envelope],
@@ -110,13 +109,13 @@ impl JetStreamJournal {
         {
             let stream = self.count.stream_of(&subject.aggregate);
             let joining = timeout(self.append_deadline, groups.join(stream, events, begun));
-            // On a timeout the outcome is unknown, and each event is then checked by itself.
+            // After a timeout the outcome is unknown, so each event is checked individually.
             joined = joining.await.unwrap_or(joined);
         }
         if let Outcome::Stored(_) = joined {
             return Together::Stored;
         }
-        // The wait for the group may have taken long.
+        // Waiting for the group may have taken a long time.
         let is_late = is_over(until) || begun.is_over(&self.link);
         if self.pipelines
             && !is_late
@@ -124,20 +123,21 @@ impl JetStreamJournal {
         {
             match pipeline::send(&self.link, events).await {
                 Ok(()) => return Together::Stored,
-                Err(error) => tracing::debug!(%error, "not known to be stored in one go"),
+                Err(error) => {
+                    tracing::debug!(%error, "the outcome of a pipelined append is unknown")
+                }
             }
         }
         Together::Unknown(joined)
     }
 
-    /// Returns true if the leader has the event as it was sent. Returns false if the leader cannot be asked
-    /// now.
+    /// Returns `true` if the leader has the event exactly as sent. Returns `false` if the leader is unavailable.
     async fn is_stored_as_sent(&self, envelope: &Envelope) -> bool {
         let stream = self.count.stream_of(&envelope.subject.aggregate);
         matches!(self.look(envelope, stream).await, Ok(Look::Own(_)))
     }
 
-    /// `joined` is the outcome of the attempt in a group, if there was one.
+    /// Appends one event. `joined` is the outcome of an earlier group commit attempt, if any.
     async fn append_begun(
         &self,
         envelope: &Envelope,
@@ -176,7 +176,7 @@ impl JetStreamJournal {
         }
     }
 
-    /// Commits the event together with others if appends are gathered.
+    /// Adds the event to a group commit, if group commit is enabled.
     async fn append_in_group(
         &self,
         envelope: &Envelope,
@@ -189,13 +189,13 @@ impl JetStreamJournal {
         };
         match as_sent(envelope) {
             Some(event) => groups.join(stream, vec![event], begun).await,
-            // The event cannot be sent. The single append will refuse it.
+            // The event cannot be sent. The individual append will report the error.
             None => alone,
         }
     }
 
-    /// Sends the same bytes until the broker accepts them, or refuses them with a clear reason. After a
-    /// reconnection it continues only if the event before this one is still stored.
+    /// Resends the same bytes until the broker accepts or definitively rejects them. After a reconnection,
+    /// continues only if the preceding event is still stored.
     async fn append_until_known(
         &self,
         envelope: &Envelope,
@@ -264,8 +264,8 @@ impl JetStreamJournal {
         }
     }
 
-    /// Returns true if the leader has the event before this one. After a power cut a broker may have lost the
-    /// last seconds, and its guard does not detect that earlier events are missing.
+    /// Returns `true` if the leader has the preceding event. After a power loss the broker may have lost its last
+    /// few seconds of writes, and the optimistic concurrency check does not detect missing earlier events.
     async fn has_before(&self, envelope: &Envelope, stream: StreamId) -> Result<bool, CallError> {
         let Subject {
             aggregate, version, ..
@@ -279,7 +279,7 @@ impl JetStreamJournal {
         Ok(hash.as_deref() == envelope.headers.get("ce-prevhash"))
     }
 
-    /// Compares the leader's event at this version with the sent one, byte by byte.
+    /// Compares the leader's event at this version byte for byte with the one sent.
     async fn look(&self, envelope: &Envelope, stream: StreamId) -> Result<Look, CallError> {
         let aggregate = &envelope.subject.aggregate;
         let filter = aggregate.version_filter(envelope.subject.version);
@@ -294,7 +294,7 @@ impl JetStreamJournal {
                 Look::Other
             });
         }
-        // The guard of a first version covers the whole aggregate, which may hold only later versions.
+        // The concurrency check for version 1 covers the whole aggregate, which may contain only later versions.
         let any = self
             .last_message(&stream.name(), &aggregate.filter())
             .await?;
@@ -305,7 +305,7 @@ impl JetStreamJournal {
     }
 }
 
-/// The event in the form that a group sends, or `None` if it cannot be sent.
+/// Converts the event for a group commit. Returns `None` if it cannot be sent.
 fn as_sent(envelope: &Envelope) -> Option<Guarded> {
     let (subject, guard) = (envelope.subject.text(), guard(envelope));
     let headers = guarded(envelope, &guard);
@@ -320,7 +320,7 @@ fn as_sent(envelope: &Envelope) -> Option<Guarded> {
     })
 }
 
-/// The subject filter under which nothing may be stored yet.
+/// Returns the subject filter for the optimistic concurrency check. No stored message may match it.
 fn guard(envelope: &Envelope) -> String {
     let aggregate = &envelope.subject.aggregate;
     match envelope.subject.version {
@@ -329,7 +329,7 @@ fn guard(envelope: &Envelope) -> String {
     }
 }
 
-/// The headers of an event, with its guard.
+/// Returns the event's headers, including those for the optimistic concurrency check.
 fn guarded<'a>(envelope: &'a Envelope, guard: &'a str) -> Vec<(&'a str, &'a str)> {
     let guards = [
         ("Nats-Expected-Last-Subject-Sequence", "0"),

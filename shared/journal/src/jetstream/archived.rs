@@ -1,4 +1,4 @@
-//! Reading from the archive.
+//! Reads from the archive.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -30,20 +30,21 @@ use crate::{
     stored::{Entry, Kept, Raw},
 };
 
-/// The number of parts requested at once: at most 4 MiB.
+/// The number of parts per request, totaling at most 4 MiB.
 const PARTS_AT_ONCE: usize = 8;
 
-/// The archive's answer to a request for a page.
+/// The result of requesting a page from the archive.
 pub(super) enum ArchivedPage {
     Page(Page),
-    /// The requested page would begin after the last archived event.
+    /// The requested page starts after the last archived event.
     AtEnd,
     /// The archive has none of the requested events.
     Nothing,
 }
 
 impl JetStreamJournal {
-    /// Checks the live stream first, because an event is archived before it leaves that stream.
+    /// Returns whether the aggregate exists. Checks the live stream first, because events are archived before they
+    /// are purged.
     pub(super) async fn is_stored(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
         let stream = self.count.stream_of(aggregate);
         let name = stream.name();
@@ -53,18 +54,18 @@ impl JetStreamJournal {
             Ok(is_live || is_archived(stream) && !self.parts_of(aggregate).await?.is_empty())
         };
         let found: Result<bool, CallError> = found.await;
-        found.map_err(|error| Unavailable::new(format!("look whether `{aggregate}` exists"), error))
+        found
+            .map_err(|error| Unavailable::new(format!("check whether `{aggregate}` exists"), error))
     }
 
-    /// The existing parts of an aggregate, according to the archive's leader.
+    /// Lists the parts of an aggregate, according to the archive's leader.
     async fn parts_of(&self, aggregate: &AggregateId) -> Result<Names, CallError> {
         let filter = Names::filter(aggregate);
         let subjects = self.subjects_of(ARCHIVE, &filter).await?;
         Ok(Names::of(aggregate, &subjects))
     }
 
-    /// The subjects that match a filter, from the index of the stream's leader. The leader reads no messages
-    /// for this.
+    /// Lists the subjects that match a filter, using the stream leader's index. No messages are read.
     pub(super) async fn subjects_of(
         &self,
         stream: &str,
@@ -97,7 +98,7 @@ impl JetStreamJournal {
         }
     }
 
-    /// The archived events of an aggregate, by sequence.
+    /// Reads the archived events of an aggregate, keyed by sequence.
     pub(super) async fn archived(
         &self,
         aggregate: &AggregateId,
@@ -111,7 +112,7 @@ impl JetStreamJournal {
         Ok(archived)
     }
 
-    /// Reads the events of these parts. The names come from the leader, so each part must exist.
+    /// Reads the events in these parts. The subjects were listed by the leader, so each part must exist.
     async fn read_parts(&self, subjects: &[String]) -> Result<Vec<Kept>, CallError> {
         let mut found = BTreeMap::new();
         if let Batch::Messages { messages, .. } = self.newest(ARCHIVE, subjects).await? {
@@ -126,9 +127,9 @@ impl JetStreamJournal {
             let payload = if let Some(payload) = found.remove(subject) {
                 payload
             } else {
-                // A replica lags, or held this part back because the answer was full.
+                // The replica is lagging, or omitted this part because the response was full.
                 let message = patiently(READ_PATIENCE, || self.last_message(ARCHIVE, subject));
-                let gone = || CallError::Answer(format!("`{subject}` is gone"));
+                let gone = || CallError::Answer(format!("`{subject}` is missing"));
                 message.await?.ok_or_else(gone)?.1.payload
             };
             events.extend(decode(subject, &payload)?);
@@ -136,7 +137,7 @@ impl JetStreamJournal {
         Ok(events)
     }
 
-    /// The last archived event of an aggregate, and its sequence.
+    /// Reads the last archived event of an aggregate and its sequence.
     pub(super) async fn archived_head(
         &self,
         aggregate: &AggregateId,
@@ -149,7 +150,7 @@ impl JetStreamJournal {
         Ok(events.into_iter().last().map(|it| (it.sequence, it.raw)))
     }
 
-    /// The events that follow `after`, up to the size of a page.
+    /// Reads up to one page of events that follow `after`.
     pub(super) async fn archived_page(
         &self,
         aggregate: &AggregateId,
@@ -166,7 +167,7 @@ impl JetStreamJournal {
             return Ok(ArchivedPage::Nothing);
         }
         if names.is_broken() {
-            // Only a full load can tell which fault comes first.
+            // Only a full load can identify the first point of corruption.
             self.load_events(aggregate, crate::history::Read::Confirmed)
                 .await?;
         }
@@ -201,21 +202,21 @@ impl JetStreamJournal {
             else {
                 return Ok(ArchivedPage::Nothing);
             };
-            // No later event exists whose chained hash would reveal a fork.
+            // There is no later event whose chained hash would reveal a fork.
             check_head(after, last).map_err(corrupt)?;
             return Ok(ArchivedPage::AtEnd);
         }
         let events = decoded(entries)?;
         let checked = check_after(after, events.iter().map(|(_, event)| event));
         checked.map_err(corrupt)?;
-        // More events may be live. The next page finds them.
+        // More events may be in the live stream. The next page will return them.
         Ok(ArchivedPage::Page(Page {
             events,
             is_last: false,
         }))
     }
 
-    /// The archived events of an aggregate after a sequence, in order.
+    /// Reads the archived events of an aggregate after a sequence, in order.
     pub(super) async fn archived_after(
         &self,
         aggregate: &AggregateId,
@@ -273,7 +274,7 @@ impl JetStreamJournal {
             Ok(Some(seal)) => seal,
             Ok(None) => {
                 let (first, last) = (window.first, window.last);
-                let why = format!("{first} to {last} are purged, and were never sealed");
+                let why = format!("sequences {first} to {last} were purged without being sealed");
                 return Err(unread(stream, after, CallError::Answer(why)));
             }
             Err(error) => return Err(unread(stream, after, error)),
@@ -290,7 +291,7 @@ impl JetStreamJournal {
         })
     }
 
-    /// Reads the seal from any replica, and from the leader if that replica has none.
+    /// Reads the seal from any replica, falling back to the leader if the replica does not have it.
     async fn seal_of(&self, stream: StreamId, window: Window) -> Result<Option<Seal>, CallError> {
         let subject = Seal::subject(stream, window);
         let near = self.newest(ARCHIVE, std::slice::from_ref(&subject)).await?;
@@ -320,32 +321,32 @@ impl JetStreamJournal {
     async fn leaders_part(&self, at: u64) -> Result<Raw, CallError> {
         let request = json!({ "seq": at });
         let found = patiently(READ_PATIENCE, || self.leader_message(ARCHIVE, &request)).await?;
-        let found = found.ok_or_else(|| CallError::Answer(format!("part {at} is gone")))?;
+        let found = found.ok_or_else(|| CallError::Answer(format!("part {at} is missing")))?;
         Ok(found.raw)
     }
 }
 
-/// A window of the archive, read from a given sequence on. Parts overlap, so events that were read too early
-/// stay in memory until it is their turn.
+/// A reader for an archived window, starting at a given sequence. Parts overlap, so events that are read early are
+/// buffered until they are next in order.
 pub(super) struct ArchivedWindow {
     stream: StreamId,
     last: u64,
-    /// The last sequence that was returned, or the one after which reading begins.
+    /// The last sequence returned, or initially the sequence to start after.
     reached: u64,
-    /// The parts not read yet.
+    /// The parts that have not been read yet.
     spans: VecDeque<Span>,
     parts: Parts,
-    /// Events that were read but not returned yet.
+    /// Events that have been read but not yet returned.
     waiting: BTreeMap<u64, Kept>,
 }
 
 impl ArchivedWindow {
-    /// Returns true if all events of the window were returned.
+    /// Returns `true` if all events of the window have been returned.
     pub fn is_at_end(&self) -> bool {
         self.reached >= self.last
     }
 
-    /// The next events of the window. The result is never empty before the end of the window.
+    /// Returns the next events. The result is never empty before the end of the window.
     pub async fn next(
         &mut self,
         journal: &JetStreamJournal,
@@ -355,7 +356,7 @@ impl ArchivedWindow {
         let kept = self.kept(journal, max_events.max(1)).await;
         let kept = kept.map_err(|error| unread(stream, after, error))?;
         let Some(last) = kept.last() else {
-            let why = CallError::Answer(format!("its window ends at {after}"));
+            let why = CallError::Answer(format!("the window ends at sequence {after}"));
             return Err(unread(stream, after, why));
         };
         self.reached = last.sequence;
@@ -369,7 +370,7 @@ impl ArchivedWindow {
     ) -> Result<Vec<Kept>, CallError> {
         let (mut kept, mut bytes) = (Vec::new(), 0);
         loop {
-            // All events before the start of the next part are in memory.
+            // All events before the start of the next part are already buffered.
             let there_up_to = self.spans.front().map_or(u64::MAX, |span| span.first);
             while kept.len() < max_events
                 && bytes < READ_BYTES_MAX
@@ -397,13 +398,16 @@ impl ArchivedWindow {
 
 fn unread(stream: StreamId, after: u64, error: CallError) -> Unavailable {
     let refused = !error.is_transient();
-    let doing = format!("read what is archived of `{}` after {after}", stream.name());
+    let doing = format!(
+        "read the archive of `{}` after sequence {after}",
+        stream.name()
+    );
     Unavailable::new(doing, error).refused(refused)
 }
 
-/// The stored parts of a window. Parts mostly stand next to each other, so one request returns several. Any
-/// replica may answer, because it holds only what its leader has acknowledged. The leader is asked for parts
-/// that the replica does not have yet.
+/// Fetches the stored parts of a window. Parts are usually adjacent, so one request returns several. Any replica
+/// may respond, because replicas contain only what the leader has acknowledged. Parts that the replica does not
+/// have yet are fetched from the leader.
 pub(super) struct Parts {
     wanted: BTreeSet<u64>,
     found: BTreeMap<u64, Raw>,
@@ -445,7 +449,7 @@ pub(super) fn decode_part(part: &Raw) -> Result<Vec<Kept>, CallError> {
     decode(&part.subject, &part.payload)
 }
 
-/// Returns true if events that leave the stream are in the archive. The catalogue is never purged.
+/// Returns `true` if events purged from the stream are in the archive. The catalog is never purged.
 pub(super) fn is_archived(stream: StreamId) -> bool {
     matches!(stream, StreamId::Log(_))
 }

@@ -1,5 +1,5 @@
-//! Writing the archive, and purging archived events from the streams. Each stage can be repeated, by this
-//! archiver or by another at the same time: data that is written only once is then found to be identical.
+//! Writes the archive and purges archived events from the streams. Every stage is idempotent and may run
+//! concurrently in several archivers, because a repeated write finds identical data already stored.
 
 use std::{
     collections::BTreeMap,
@@ -33,24 +33,24 @@ use crate::{
 
 pub mod sealing;
 
-/// Archives the events of one log, and purges them from its streams.
+/// Archives the events of one log and purges them from its streams.
 pub struct Archiver {
     journal: JetStreamJournal,
     live: LiveWindow,
-    /// Durable consumers. An event is purged only after all of them have acknowledged it.
+    /// The durable consumers that must acknowledge an event before it is purged.
     consumers: Vec<String>,
-    /// The reader of the last window. The next window continues from its position.
+    /// The reader from the previous window, reused for the next one.
     reading: Mutex<Option<Reading>>,
-    /// Windows that this archiver has sealed but not verified yet.
+    /// Windows that this archiver has sealed but not yet verified.
     sealed: Mutex<BTreeMap<(StreamId, u64), Arc<Sealed>>>,
 }
 
-/// The parts written for a window, from the events read from the log.
+/// A record of the parts written for a window.
 struct Sealed {
-    /// The connection it was read on. After a reconnection the log may have changed.
+    /// The connection epoch in which the window was read. The log may have changed after a reconnection.
     epoch: u64,
     digest: Digest,
-    /// The digest of each part's bytes, by the part's sequence in the archive.
+    /// The digest of each part, keyed by its sequence in the archive.
     parts: BTreeMap<u64, Digest>,
 }
 
@@ -62,23 +62,23 @@ struct Reading {
     next: u64,
 }
 
-/// The progress of archiving in a stream.
+/// The archiving progress of a stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Standing {
     /// The first live sequence, or the next sequence if the stream is empty.
     pub first: u64,
     pub last: u64,
-    /// The number of sealed windows, counted from the first.
+    /// The number of consecutive sealed windows, starting with the first.
     pub sealed: u64,
 }
 
-/// A run of consecutive windows that the archive holds completely.
+/// A range of consecutive windows that are verified to be fully archived.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verified {
     stream: StreamId,
     first: Window,
     last: Window,
-    /// The connection they were verified on. After a reconnection the log may have changed.
+    /// The connection epoch in which they were verified. The log may have changed after a reconnection.
     epoch: u64,
 }
 
@@ -92,7 +92,7 @@ impl Verified {
         }
     }
 
-    /// Adds the next window if it directly follows these. Otherwise returns them unchanged.
+    /// Extends the range with `next` if it follows directly. Otherwise returns the range unchanged.
     #[must_use]
     pub fn and(self, next: &Self) -> Self {
         if next.stream == self.stream && next.first.index == self.last.index + 1 {
@@ -113,14 +113,14 @@ impl Sealed {
 }
 
 impl Archiver {
-    /// Connects, and respects the durable consumers of all services before it purges.
+    /// Connects an archiver that waits for the durable consumers of all services before purging.
     pub async fn connect(options: &ConnectOptions, live: LiveWindow) -> Result<Self, ConnectError> {
         let consumers = delivery::on_executions()
             .map(|(service, purpose, event)| delivery::name_for(service, purpose, event));
         Self::heeding(options, live, consumers.collect()).await
     }
 
-    /// Connects, and respects the given consumers instead.
+    /// Connects an archiver that waits for the given consumers instead.
     pub async fn heeding(
         options: &ConnectOptions,
         live: LiveWindow,
@@ -135,7 +135,7 @@ impl Archiver {
         })
     }
 
-    /// Stops reading ahead. Call it when no window is due.
+    /// Stops reading ahead. Call this when no window is due.
     pub fn rest(&self) {
         *lock(&self.reading) = None;
     }
@@ -148,7 +148,7 @@ impl Archiver {
         &self.journal.link
     }
 
-    /// The bytes that the broker stores for all streams, and the limit if the account has one.
+    /// Returns the bytes that the broker stores across all streams, and the account's limit if it has one.
     pub async fn broker_store(&self) -> Result<(u64, Option<u64>), Unavailable> {
         #[derive(Deserialize)]
         struct Info {
@@ -166,12 +166,12 @@ impl Archiver {
             .api_patiently("INFO", &nothing, READ_PATIENCE);
         let info: Info = info
             .await
-            .map_err(|error| Unavailable::new("ask how much is stored", error))?;
+            .map_err(|error| Unavailable::new("query storage usage", error))?;
         let max = u64::try_from(info.limits.max_storage).ok();
         Ok((info.storage, max.filter(|max| *max > 0)))
     }
 
-    /// The archived streams.
+    /// Returns the streams that are archived.
     pub fn streams(&self) -> Vec<StreamId> {
         let streams = self.journal.streams().into_iter();
         streams
@@ -185,7 +185,7 @@ impl Archiver {
             last_seq,
         } = self.journal.ends_of(stream).await?;
         let filter = Seal::filter(stream);
-        // Seals are written in the order of their windows, so the newest one gives their number.
+        // Seals are written in window order, so the newest one determines the count.
         let newest = patiently(READ_PATIENCE, || {
             self.journal.last_message(ARCHIVE, &filter)
         });
@@ -198,22 +198,22 @@ impl Archiver {
         })
     }
 
-    /// The index of the first window with a live event.
+    /// Returns the index of the first window that has a live event.
     pub fn first_live(&self, standing: &Standing) -> u64 {
         self.journal.window.window_of(standing.first).index
     }
 
-    /// The number of windows that end at or before a sequence.
+    /// Returns the number of windows that end at or before a sequence.
     pub fn ended_by(&self, sequence: u64) -> u64 {
         self.journal.window.window_of(sequence + 1).index
     }
 
-    /// The sequence at which a window may leave early, because so many newer events exist.
+    /// Returns the stream sequence at which a window has enough newer events to be purged early.
     pub fn crowded_at(&self, index: u64) -> u64 {
         self.journal.window.window(index).last + CROWDED
     }
 
-    /// The time when a window leaves the live window. `last` is the last sequence of the stream.
+    /// Returns when a window leaves the live window. `last` is the last sequence of the stream.
     pub async fn due(&self, stream: StreamId, index: u64, last: u64) -> Result<Due, ArchiveError> {
         let window = self.journal.window.window(index);
         let needed = window.last + self.live.events();
@@ -231,7 +231,7 @@ impl Archiver {
         });
         let found = found.await.map_err(|error| asking(stream, error))?;
         let Some(stored_at) = found.and_then(|found| found.stored_at) else {
-            // The event is purged or missing. Reading the window will tell which.
+            // The event is either purged or missing. Reading the window determines which.
             return Ok(Due::Now);
         };
         let now = self.journal.time.now(&self.journal.link).await;
@@ -243,9 +243,8 @@ impl Archiver {
         })
     }
 
-    /// Reads live events from `first` to `last` through a push consumer, which the next window can continue
-    /// to use. The result begins later if the first events are purged, and may end with an event after
-    /// `last`.
+    /// Reads live events from `first` to `last` through a push consumer that the next window can reuse. The result
+    /// starts later if the first events were purged, and may end with an event after `last`.
     async fn live(
         &self,
         stream: StreamId,
@@ -280,9 +279,9 @@ impl Archiver {
         Ok(read)
     }
 
-    /// Checks that the archive holds all events of a sealed window, and that they match the events that are
-    /// still live. If this archiver sealed the window itself, it compares the parts with those it wrote.
-    /// Otherwise it reads the events again.
+    /// Checks that the archive contains all events of a sealed window and that they match the events that are still
+    /// live. If this archiver sealed the window, it compares the parts with those that it wrote. Otherwise it reads
+    /// the events again.
     pub async fn verify(&self, stream: StreamId, index: u64) -> Result<Verified, ArchiveError> {
         let (window, epoch) = (self.journal.window.window(index), self.journal.link.epoch());
         let differs = |reason: String| ArchiveError::Differs {
@@ -304,7 +303,10 @@ impl Archiver {
                 let part = parts.take(&self.journal, span).await;
                 let part = part.map_err(|error| asking(stream, error))?;
                 if sealed.parts.get(&span.at) != Some(&Digest::of(&part.payload)) {
-                    return Err(differs(format!("part {} is another one", span.at)));
+                    return Err(differs(format!(
+                        "part {} differs from what was written",
+                        span.at
+                    )));
                 }
             }
             lock(&self.sealed).remove(&(stream, index));
@@ -317,7 +319,7 @@ impl Archiver {
             for kept in decode_part(&part).map_err(|error| asking(stream, error))? {
                 if kept.sequence < span.first || kept.sequence > span.last {
                     return Err(differs(format!(
-                        "part {} has {} and is to end at {}",
+                        "part {} contains sequence {}, outside its range ending at {}",
                         span.at, kept.sequence, span.last
                     )));
                 }
@@ -329,10 +331,10 @@ impl Archiver {
             .zip(archived.map(Some).chain(std::iter::repeat(None)))
             .find(|(expected, archived)| Some(*expected) != *archived)
         {
-            return Err(differs(format!("{missing} is not in it")));
+            return Err(differs(format!("sequence {missing} is missing")));
         }
         if seal.events != hashes.len() as u64 || seal.digest != digest(hashes.values()) {
-            return Err(differs("its seal has another digest".to_owned()));
+            return Err(differs("the seal's digest does not match".to_owned()));
         }
         let first = self.journal.ends_of(stream).await?.first_seq;
         let first = first.max(window.first);
@@ -341,25 +343,28 @@ impl Archiver {
                 // Another archiver may have purged the whole window in the meantime.
                 let is_beyond = kept.sequence > window.last;
                 if !is_beyond && hashes.get(&kept.sequence) != Some(&kept.raw.stored_hash()) {
-                    return Err(differs(format!("{} is another one", kept.sequence)));
+                    return Err(differs(format!(
+                        "the event at sequence {} differs",
+                        kept.sequence
+                    )));
                 }
             }
         }
         Ok(Verified::of(stream, window, epoch))
     }
 
-    /// Returns true if the windows may still be purged: they were verified on the current connection.
+    /// Returns `true` if the windows were verified on the current connection and may therefore still be purged.
     pub fn is_of_now(&self, verified: &Verified) -> bool {
         verified.epoch == self.journal.link.epoch()
     }
 
-    /// Drops the digests kept for windows that are purged.
+    /// Drops the cached digests of purged windows.
     fn forget(&self, stream: StreamId, through: u64) {
         lock(&self.sealed).retain(|(of, index), _| *of != stream || *index > through);
     }
 
-    /// The reason why a range of windows cannot be purged now, whether verified or not. `None` if it can be
-    /// purged.
+    /// Returns what prevents a range of windows from being purged now, regardless of verification. Returns `None`
+    /// if nothing does.
     pub async fn holds_up(
         &self,
         stream: StreamId,
@@ -368,7 +373,7 @@ impl Archiver {
     ) -> Result<Option<Purged>, ArchiveError> {
         let begin = self.journal.window.window(first).first;
         let window = self.journal.window.window(last);
-        // Read before the consumers are checked: events stored later are not part of this purge.
+        // Read this before checking the consumers. Events stored later are not part of this purge.
         let ends = self.journal.ends_of(stream).await?;
         if ends.first_seq > window.last {
             self.forget(stream, last);
@@ -395,7 +400,7 @@ impl Archiver {
         Ok(None)
     }
 
-    /// Purges these windows and nothing else. Earlier windows must be purged already.
+    /// Purges exactly these windows. Earlier windows must already be purged.
     pub async fn purge(&self, verified: Verified) -> Result<Purged, ArchiveError> {
         #[derive(Deserialize)]
         struct Done {
@@ -414,8 +419,8 @@ impl Archiver {
         if let Some(held) = held.await? {
             return Ok(held);
         }
-        // The verification may be old. A stream can only lose its end, and the seal of a window is stored
-        // after its parts. So if the seal is still there, the parts are too.
+        // The verification may be stale. A stream can lose only its tail, and a seal is stored after its parts, so
+        // if the seal still exists, the parts do too.
         if self.standing(stream).await?.sealed <= window.index {
             return Err(ArchiveError::OutOfOrder {
                 stream,
@@ -436,12 +441,14 @@ impl Archiver {
                 self.forget(stream, window.index);
                 Ok(Purged::UpTo(window.last))
             }
-            Ok(Done { success: false }) => Err(purging(stream, "it was not done").into()),
+            Ok(Done { success: false }) => {
+                Err(purging(stream, "the broker reported that the purge failed").into())
+            }
             Err(error) => Err(purging(stream, error).into()),
         }
     }
 
-    /// The sequence up to which a consumer has acknowledged everything. `None` if the consumer was never
+    /// Returns the sequence up to which a consumer has acknowledged everything, or `None` if the consumer was never
     /// created.
     async fn floor(
         &self,
@@ -479,7 +486,7 @@ fn lock<T>(held: &Mutex<T>) -> MutexGuard<'_, T> {
 
 fn asking(stream: StreamId, error: CallError) -> ArchiveError {
     let refused = !error.is_transient();
-    let doing = format!("look after the archive of `{}`", stream.name());
+    let doing = format!("maintain the archive of `{}`", stream.name());
     Unavailable::new(doing, error).refused(refused).into()
 }
 

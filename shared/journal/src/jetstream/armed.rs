@@ -1,4 +1,4 @@
-//! The timers that are armed, as the broker's index of subjects lists them.
+//! Lists scheduled timers using the broker's subject index.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::{Unavailable, layout::TIMERS, timer::Timer};
 
 #[derive(Deserialize)]
 struct Info {
-    /// The number of subjects that fit the filter, on all pages.
+    /// The number of subjects that match the filter, across all pages.
     #[serde(default)]
     total: usize,
     state: State,
@@ -31,7 +31,7 @@ struct State {
 }
 
 impl JetStreamJournal {
-    /// Lists the executions shard by shard, so that no answer of the broker becomes large.
+    /// Lists the executions that have this timer. Queries one shard at a time to keep responses small.
     pub(super) async fn executions_with_timer(
         &self,
         service: Service,
@@ -42,8 +42,9 @@ impl JetStreamJournal {
         for shard in Shard::all() {
             let filter = Timer::armed_filter(service, workspace, shard, key);
             let listed = self.timers(&filter).await;
-            let subjects = listed
-                .map_err(|error| Unavailable::new(format!("list the timers `{key}`"), error))?;
+            let subjects = listed.map_err(|error| {
+                Unavailable::new(format!("list timers with key `{key}`"), error)
+            })?;
             executions.extend(subjects.iter().filter_map(|it| Timer::armed_for(it)));
         }
         Ok(executions)

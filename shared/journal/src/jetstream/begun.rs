@@ -1,15 +1,15 @@
-//! The age of an append: one that was decided too long ago must not be sent unchanged.
+//! Tracks the age of an append. An append that was decided too long ago must not be sent unchanged.
 
 use tokio::time::{Duration, Instant};
 
 use super::link::Link;
 
-/// The age after which an append is not retried, even if the process was suspended in the meantime: the state
-/// it was decided on is too old by then. Longer than [`super::options::APPEND_DEADLINE`], to leave time for
-/// storing a payload first. Together with the age of a fold it stays below five minutes.
+/// The age after which an append is not retried, even if the process was suspended, because the state that it was
+/// decided from is stale. Longer than [`super::options::APPEND_DEADLINE`] to leave time for storing a payload
+/// first. This age plus the maximum age of a fold is less than five minutes.
 const BEGUN_AGE_MAX: Duration = Duration::from_secs(40);
 
-/// The instant when an append was requested, and the connection on which the log was last confirmed.
+/// When an append was requested, and the connection epoch in which the log was last confirmed.
 #[derive(Clone, Copy)]
 pub(super) struct Begun {
     pub at: Instant,
@@ -24,8 +24,8 @@ impl Begun {
         }
     }
 
-    /// Returns true if the append must not be sent unchanged. The event before it may be lost, or its guard
-    /// may pass only because the version was purged.
+    /// Returns `true` if the append must not be sent unchanged. The preceding event may have been lost, or the
+    /// optimistic concurrency check may pass only because the version was purged.
     pub fn is_over(self, link: &Link) -> bool {
         self.is_old() || self.epoch != link.epoch()
     }

@@ -1,4 +1,4 @@
-//! The result of a request to the broker: its errors, and how long it is repeated.
+//! Errors and retries for broker requests.
 
 use std::time::Duration;
 
@@ -6,42 +6,42 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-/// The time limit for one attempt of an API request. Long enough for an fsync on a busy disk, and short
-/// enough for several attempts during a leader election.
+/// The timeout for one attempt of an API request. Long enough for an fsync on a busy disk, and short enough for
+/// several attempts during a leader election.
 pub(super) const TRY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The time limit for a read with all its retries. It leaves time for a leader election.
+/// The timeout for a read, including retries. Long enough for a leader election.
 pub(super) const READ_PATIENCE: Duration = Duration::from_secs(10);
 
-/// The reason why a request got no usable answer.
+/// Why a request got no usable response.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(super) enum CallError {
-    #[error("no answer in time")]
+    #[error("the request timed out")]
     Timeout,
-    #[error("nobody listens: JetStream is not ready")]
+    #[error("no responders: JetStream is not ready")]
     NoResponders,
-    #[error("the connection is lost, or was meanwhile")]
+    #[error("the connection was lost during the operation")]
     Reconnected,
-    /// The consumer has ended. A new consumer can continue from the same position.
-    #[error("the consumer is at its end: {0}")]
+    /// The consumer has terminated. A new consumer can resume from the same position.
+    #[error("the consumer has terminated: {0}")]
     Ended(String),
     /// The message was purged in the meantime, or the broker cannot read it.
-    #[error("what the broker has there, it does not find")]
+    #[error("the broker cannot find the stored message")]
     Lost,
     #[error(
-        "{0}: the broker's configuration is not for this version, or not for this user; write it anew with \
-         `controlplane broker-config`, and have the broker load it"
+        "{0}: the broker configuration does not match this version or this user; regenerate it with \
+         `controlplane broker-config` and reload the broker"
     )]
     Forbidden(String),
     #[error("{0}")]
     Client(String),
-    #[error("an answer that is not understood: {0}")]
+    #[error("unexpected response: {0}")]
     Answer(String),
-    #[error("JetStream answers: {0}")]
+    #[error("JetStream error: {0}")]
     Api(ApiError),
 }
 
-/// An error answer from JetStream.
+/// An error response from JetStream.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, thiserror::Error)]
 #[error("{description} ({code}, {err_code})")]
 pub(super) struct ApiError {
@@ -53,7 +53,7 @@ pub(super) struct ApiError {
 }
 
 impl CallError {
-    /// Returns true if the same request may succeed a little later.
+    /// Returns `true` if the same request may succeed when retried.
     pub fn is_transient(&self) -> bool {
         /// "no suitable peers for placement". The cluster treats a server that has just started as absent
         /// until it hears from it.
@@ -86,7 +86,7 @@ impl CallError {
     }
 }
 
-/// Repeats an attempt until it succeeds, fails for good, or `patience` runs out.
+/// Retries an attempt until it succeeds, fails permanently or `patience` elapses.
 pub(super) async fn patiently<T, F: Future<Output = Result<T, CallError>>>(
     patience: Duration,
     mut attempt: impl FnMut() -> F,
@@ -108,7 +108,7 @@ pub(super) async fn patiently<T, F: Future<Output = Result<T, CallError>>>(
     }
 }
 
-/// Pauses between attempts, each longer than the last.
+/// Exponential backoff between attempts.
 #[derive(Default)]
 pub(super) struct Pause(u32);
 
@@ -119,14 +119,14 @@ impl Pause {
     }
 }
 
-/// Decodes an answer, which may be an error.
+/// Decodes a response, which may be an error.
 pub(super) fn parse_answer<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CallError> {
     #[derive(Deserialize)]
     struct Failure {
         error: Option<ApiError>,
     }
     let understood = |error: serde_json::Error| CallError::Answer(error.to_string());
-    // Nearly all answers acknowledge an append, and this check avoids parsing them twice.
+    // Nearly all responses are append acknowledgments. This check avoids parsing them twice.
     let text = std::str::from_utf8(bytes).map_err(|error| CallError::Answer(error.to_string()))?;
     if text.contains("\"error\"") {
         let failure: Failure = serde_json::from_str(text).map_err(understood)?;
@@ -137,7 +137,7 @@ pub(super) fn parse_answer<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CallE
     serde_json::from_str(text).map_err(understood)
 }
 
-/// A duration as the JetStream API takes it.
+/// Converts a duration to the JetStream API format.
 pub(super) fn nanoseconds(duration: Duration) -> Value {
     json!(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX))
 }

@@ -1,4 +1,4 @@
-//! A principal that requests operations over NATS. It has no access to streams.
+//! A client that calls operations over NATS as a principal. It has no access to streams.
 
 use std::time::Duration;
 
@@ -55,7 +55,7 @@ impl Caller {
         })
     }
 
-    /// Requests an operation, such as `intent.submit`.
+    /// Calls an operation, such as `intent.submit`.
     pub async fn ask(
         &self,
         operation: &str,

@@ -1,4 +1,4 @@
-//! Connecting to a broker that can hold the log.
+//! Connects to a broker and checks that it supports the log.
 
 use std::error::Error;
 
@@ -7,10 +7,10 @@ use async_nats::ConnectErrorKind;
 use super::{link::Link, options::ConnectOptions, versions::is_new_enough};
 use crate::request::MESSAGE_BYTES_MAX;
 
-/// The oldest broker that has scheduled messages, atomic batches and consistent direct gets.
+/// The oldest broker version with scheduled messages, atomic batches and consistent direct gets.
 const OLDEST_BROKER: (u32, u32) = (2, 12);
 
-/// Reasons why a service does not start.
+/// Why a service cannot connect at startup.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectError {
     #[error("cannot connect to the broker at `{url}`")]
@@ -20,41 +20,39 @@ pub enum ConnectError {
         source: Box<dyn Error + Send + Sync>,
     },
     #[error(
-        "the broker announces nats-server {announced}, and the log needs 2.12 or newer: install \
-         2.15.1, for example with `deploy/get-nats-server`"
+        "the broker reports nats-server {announced}, but the log requires 2.12 or newer: install 2.15.1, \
+         for example with `deploy/get-nats-server`"
     )]
     TooOld { announced: String },
     #[error(
-        "the broker takes messages of at most {found} bytes: set `max_payload` to at least \
-         {MESSAGE_BYTES_MAX}"
+        "the broker limits messages to {found} bytes: set `max_payload` to at least {MESSAGE_BYTES_MAX}"
     )]
     MessageLimit { found: usize },
     #[error("the stream `{stream}` is missing: run `controlplane install`")]
     Missing { stream: String },
     #[error(
-        "this log has {log} streams, and {given} were given: the number is fixed when a log is \
-         made"
+        "this log has {log} streams, but {given} were specified: the stream count is fixed when the log is created"
     )]
     StreamCount { log: String, given: u8 },
     #[error(
-        "streams have other settings than the log needs: {}",
+        "stream settings differ from those the log requires: {}",
         .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
     )]
     Settings(Vec<Difference>),
     #[error(
-        "this broker has one account for all its users, and callers need one each: write its \
-         configuration anew with `controlplane broker-config`, which says what becomes of streams \
-         that are there"
+        "this broker has a single account for all users, but each caller needs its own: regenerate the \
+         configuration with `controlplane broker-config`, whose output explains how to migrate existing \
+         streams"
     )]
     OneAccount,
     #[error(
-        "{waiting} messages wait in the inbox that all workspaces shared in older logs: let intake of \
-         the version before take them, and install again"
+        "{waiting} messages are pending in the legacy inbox shared by all workspaces: let the previous \
+         version of intake process them, then install again"
     )]
     SharedInbox { waiting: u64 },
     #[error(
-        "this broker does not open the stream `{stream}`, which was made or changed by a newer one: start \
-         nats-server 2.14 or newer, on each server of a cluster"
+        "this broker cannot open the stream `{stream}`, which was created or modified by a newer broker: \
+         run nats-server 2.14 or newer on every server"
     )]
     NewerBroker {
         stream: String,
@@ -62,15 +60,15 @@ pub enum ConnectError {
         source: Box<dyn Error + Send + Sync>,
     },
     #[error(
-        "the broker has no room to set apart for the stream `{stream}`: raise `max_file_store` in its `jetstream` \
-         block, or what the account may store"
+        "the broker cannot reserve enough storage for the stream `{stream}`: raise `max_file_store` in its \
+         `jetstream` block, or the account's storage limit"
     )]
     NoRoom {
         stream: String,
         #[source]
         source: Box<dyn Error + Send + Sync>,
     },
-    #[error("cannot look after the stream `{stream}`")]
+    #[error("cannot check or configure the stream `{stream}`")]
     Stream {
         stream: String,
         #[source]
@@ -79,7 +77,7 @@ pub enum ConnectError {
 }
 
 impl ConnectError {
-    /// True if the broker answered, and let this user in neither with this password nor without one.
+    /// Returns `true` if the broker is reachable but rejected the authentication attempt.
     pub fn is_refused(&self) -> bool {
         let Self::Connect { source, .. } = self else {
             return false;
@@ -113,11 +111,11 @@ impl std::fmt::Display for Difference {
             wanted,
             found,
         } = self;
-        write!(f, "`{stream}` has {setting} = {found} instead of {wanted}")
+        write!(f, "`{stream}` has {setting} = {found}, expected {wanted}")
     }
 }
 
-/// Connects, and checks what the log needs of any broker.
+/// Connects and checks the broker's version and message size limit.
 pub(super) async fn open(options: &ConnectOptions) -> Result<Link, ConnectError> {
     let link = Link::open(options)
         .await

@@ -1,4 +1,4 @@
-//! Sealing a window: first its parts are written, then its seal.
+//! Seals a window by writing its parts and then its seal.
 
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ use crate::{
     stored::Kept,
 };
 
-/// The number of aggregates whose parts are written at once. A window has about 500 aggregates, and each
-/// write waits for the broker. Writing them one by one would mean waiting most of the time.
+/// The number of aggregates whose parts are written concurrently. A window has about 500 aggregates, and sequential
+/// writes would spend most of their time waiting for the broker.
 const AT_ONCE: usize = 32;
 
 /// A window that is being sealed.
@@ -33,7 +33,7 @@ pub struct Sealing<'a> {
     archiver: &'a Archiver,
     stream: StreamId,
     window: Window,
-    /// The epoch of the connection that the window was read on.
+    /// The connection epoch in which the window was read.
     epoch: u64,
     groups: std::vec::IntoIter<Group>,
     written: Vec<(Span, Digest)>,
@@ -42,7 +42,7 @@ pub struct Sealing<'a> {
 }
 
 impl Archiver {
-    /// Reads a window into memory, where it stays until it is sealed. The window before it must be sealed.
+    /// Reads a window into memory for sealing. The preceding window must already be sealed.
     pub async fn open(&self, stream: StreamId, index: u64) -> Result<Sealing<'_>, ArchiveError> {
         let standing = self.standing(stream).await?;
         let window = self.journal.window.window(index);
@@ -67,7 +67,7 @@ impl Archiver {
         })
     }
 
-    /// Reads all events of a window. Fails if any of them is purged.
+    /// Reads all events of a window. Fails if any of them was purged.
     async fn live_events(
         &self,
         stream: StreamId,
@@ -82,7 +82,7 @@ impl Archiver {
         Ok(read)
     }
 
-    /// The reason why a window cannot be read from this sequence on.
+    /// Determines why a window cannot be read from this sequence.
     async fn purged_unread(
         &self,
         stream: StreamId,
@@ -98,7 +98,7 @@ impl Archiver {
         })
     }
 
-    /// The last event archived before a window, for the aggregate that `filter` selects.
+    /// Returns the last event archived before a window, for the aggregate that `filter` selects.
     async fn head_before(&self, filter: &str, window: Window) -> Result<Option<Link>, CallError> {
         let subjects = self.journal.subjects_of(ARCHIVE, filter).await?;
         let version = |subject: &String| subject.rsplit('.').next()?.parse::<u64>().ok();
@@ -115,7 +115,7 @@ impl Archiver {
                 continue;
             };
             let events = read_part(subject, &raw.payload)?;
-            // Events inside the window come from an earlier attempt to seal it.
+            // Events inside the window were written by an earlier attempt to seal it.
             if let Some(last) = events.last().filter(|last| last.sequence < window.first) {
                 return Ok(Link::of(&last.raw));
             }
@@ -123,8 +123,7 @@ impl Archiver {
         Ok(None)
     }
 
-    /// Stores a message whose subject is written only once. An existing message with the same content counts
-    /// as success.
+    /// Stores a message on a write-once subject. An existing message with the same content counts as success.
     async fn store(
         &self,
         subject: &str,
@@ -145,7 +144,7 @@ impl Archiver {
                     Ok(Stored::Same(at, raw.payload))
                 }
                 Some(_) => Ok(Stored::Other),
-                // Another append with this guard is in process, or the disk is full.
+                // A competing write is in flight, or the disk is full.
                 None => Err(CallError::Timeout),
             }
         })
@@ -154,21 +153,21 @@ impl Archiver {
 }
 
 enum Stored {
-    /// The sequence in the archive, and the bytes stored there.
+    /// The sequence in the archive and the bytes stored there.
     Same(u64, Bytes),
     Other,
 }
 
 /// The parts written for a group.
 struct Parted {
-    /// The written parts, each with the digest of its bytes.
+    /// The written parts and their digests.
     written: Vec<(Span, Digest)>,
     aside: Vec<String>,
 }
 
 impl Sealing<'_> {
-    /// Writes the parts of the next aggregates and calls `told` for each part. Returns false if none were
-    /// left.
+    /// Writes the parts of the next batch of aggregates and calls `told` for each part. Returns `false` if none
+    /// remained.
     pub async fn write_next(&mut self, told: impl Fn() + Sync) -> Result<bool, ArchiveError> {
         let groups: Vec<Group> = self.groups.by_ref().take(AT_ONCE).collect();
         if groups.is_empty() {
@@ -185,7 +184,7 @@ impl Sealing<'_> {
         Ok(true)
     }
 
-    /// Writes the parts of a group in order, each after the one before it is stored.
+    /// Writes the parts of a group in order, waiting for each to be stored.
     async fn write_group(
         &self,
         group: Group,
@@ -197,8 +196,7 @@ impl Sealing<'_> {
             None => None,
         };
         let (mut parts, mut aside) = group.parts(head);
-        // An aggregate that begins in this window almost never has archived events, so the archive is not
-        // asked first.
+        // An aggregate that starts in this window almost never has archived events, so skip the lookup.
         let mut is_unasked = continues.is_none();
         let (mut written, mut next) = (Vec::new(), 0);
         while let Some(part) = parts.get(next) {
@@ -217,8 +215,7 @@ impl Sealing<'_> {
                     next += 1;
                 }
                 Stored::Other if is_unasked => {
-                    // The first version may already be archived, and this event was written after that one
-                    // was purged.
+                    // Version 1 may already be archived, with this event written after the original was purged.
                     let head = self.history_before(&group).await?;
                     let Some(head) = head else {
                         return Err(forked(part));
@@ -233,7 +230,7 @@ impl Sealing<'_> {
         Ok(Parted { written, aside })
     }
 
-    /// The last event archived before the window, for a group that was assumed to begin its history here.
+    /// Returns the last event archived before the window, for a group whose history was assumed to start in it.
     async fn history_before(&self, group: &Group) -> Result<Option<Link>, ArchiveError> {
         let Some(filter) = group.history_filter() else {
             return Ok(None);
@@ -251,12 +248,12 @@ impl Sealing<'_> {
         head.map_err(|error| asking(self.stream, error))
     }
 
-    /// Subjects of events that do not continue the archived history of their aggregates.
+    /// Returns the subjects of events that do not continue the archived history of their aggregates.
     pub fn aside(&self) -> &[String] {
         &self.aside
     }
 
-    /// Writes the remaining parts, and then the seal.
+    /// Writes the remaining parts and then the seal.
     pub async fn seal(mut self) -> Result<(), ArchiveError> {
         while self.write_next(|| {}).await? {}
         self.written.sort_unstable();
