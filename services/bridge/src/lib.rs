@@ -1,13 +1,13 @@
-//! Workers that call tools elsewhere: MCP servers and HTTP APIs. To the executor a bridge is a worker
-//! like any other. Credentials and network access stay beside the tool.
+//! Workers that call external tools: MCP servers and HTTP APIs. The executor treats a bridge like any other worker.
+//! Credentials and network access stay with the bridge, close to the tool.
 //!
-//! * [`file`]: the description of what a bridge serves, and how it reaches the tools
+//! * [`file`]: the bridge file, which defines the served skills and how to connect to their tools
 //! * [`serving`]: the workers
 //! * [`mcp`]: tools of MCP servers; [`http`]: operations of HTTP APIs
-//! * [`proposal`]: a manifest and a bridge file for tools that exist, to look through and to sign
-//! * [`remote`]: HTTP clients for the servers that a file names
+//! * [`proposal`]: generates a manifest and a bridge file from existing tools, for review and signing
+//! * [`remote`]: HTTP clients for the servers in a bridge file
 //!
-//! Deliberately absent: any decision about a call. Policy judged it before it came here.
+//! By design, the bridge makes no decisions about a call. Policy has already evaluated it.
 
 pub mod file;
 pub mod http;
@@ -20,10 +20,11 @@ use std::time::Duration;
 
 use worker::Failure;
 
-/// The largest output in bytes. A reply has room for a native result of the same size.
+/// The maximum output size in bytes. It leaves room in the reply for a native result of the same size.
 pub const OUTPUT_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX / 2;
 
-/// The effect may have happened, and another attempt would get the same response.
+/// Returns a non-retryable failure with an unknown outcome: the effect may have happened, and another attempt would
+/// get the same response.
 fn in_doubt_permanently(code: &str, message: impl Into<String>) -> Failure {
     Failure {
         retryable: false,

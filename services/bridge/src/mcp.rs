@@ -1,11 +1,11 @@
-//! The tools, prompts and resources of an MCP server, as actions.
+//! Serves the tools, prompts and resources of an MCP server as actions.
 //!
-//! * [`link`]: the connection, which is opened again when it is lost
-//! * `endpoint`: how a server is started or reached; `http_client`: credentials and lost sessions over HTTP
-//! * `outcome`: what a response, or its absence, means for the effect
-//! * [`native`]: a result as the server sent it, for agents
-//! * [`numbers`]: long numbers in messages
-//! * [`import`]: the actions that a server's tools could be
+//! * [`link`]: the connection, which is reopened when it is lost
+//! * `endpoint`: starts or connects to a server; `http_client`: handles credentials and lost sessions over HTTP
+//! * `outcome`: determines the outcome of the effect from the response or its absence
+//! * [`native`]: the server's original result, for agents
+//! * [`numbers`]: preserves long numbers in messages
+//! * [`import`]: imports a server's tools as actions
 
 mod endpoint;
 mod http_client;
@@ -35,16 +35,16 @@ use crate::{
     milliseconds,
 };
 
-/// The pause before another attempt to connect. It doubles each time.
+/// The reconnect delay, which doubles after each attempt.
 const RECONNECT_MIN: Duration = Duration::from_millis(250);
 const RECONNECT_MAX: Duration = Duration::from_secs(15);
 
-/// If connecting takes longer, the call is returned to the control plane instead of being sent. Only the control
-/// plane knows whether it was cancelled or held in the meantime.
+/// If connecting takes longer than this, the call is returned to the control plane unsent, because only the control
+/// plane knows whether it was canceled or held in the meantime.
 const CALL_AGE_MAX: Duration = Duration::from_secs(1);
 
-/// The longest time that an exclusive call queues in the bridge. It is then returned to the control plane, which
-/// sends it again for up to `OCCUPIED_WAIT`.
+/// The maximum time that an exclusive call is queued in the bridge. It is then returned to the control plane, which
+/// resends it for up to `OCCUPIED_WAIT`.
 const QUEUE_MAX: Duration = Duration::from_secs(10);
 const OCCUPIED_WAIT: Duration = Duration::from_mins(15);
 
@@ -52,18 +52,18 @@ const OCCUPIED: &str = "TOOL_OCCUPIED";
 
 const UNREACHABLE: &str = "TOOL_UNREACHABLE";
 
-/// The code of a call that is returned for that reason. The next attempt is sent at once.
+/// The code of a call that is returned because connecting took too long. The next attempt is sent immediately.
 pub const JUST_READY: &str = "TOOL_JUST_READY";
 
-/// The field of `_meta` with the idempotency key, for tools that recognise a repeated call.
+/// The `_meta` field that carries the idempotency key, for tools that deduplicate calls.
 const KEY: &str = "idempotencyKey";
 
-/// An MCP server, and its actions.
+/// An MCP server and its actions.
 pub struct Server {
     endpoint: Arc<Endpoint>,
     actions: BTreeMap<ActionName, McpAction>,
     link: Arc<Mutex<Option<Link>>>,
-    /// Held during an exclusive call. Waiting calls receive it in order of arrival.
+    /// Held during an exclusive call. Waiting calls acquire it in arrival order.
     exclusive: Arc<Mutex<()>>,
 }
 
@@ -77,7 +77,7 @@ impl Server {
         })
     }
 
-    /// The same server and connection, with the actions of another version of the skill.
+    /// Returns a server that shares this connection but has the actions of another version of the skill.
     #[must_use]
     pub fn with_actions(&self, actions: BTreeMap<ActionName, McpAction>) -> Self {
         Self {
@@ -88,7 +88,7 @@ impl Server {
         }
     }
 
-    /// Waits until the server is reached for the first time, and warns of tools that have changed.
+    /// Waits for the first successful connection, and warns about tools that have changed.
     pub async fn connected(&self) {
         let mut pause = RECONNECT_MIN;
         let link = loop {
@@ -116,7 +116,7 @@ impl Server {
         }
     }
 
-    /// Sends the request of an action, and reports the outcome within the time given.
+    /// Sends an action's request and reports the outcome within the given time.
     pub async fn call(&self, call: &Call, within: Duration, progress: &Progress) -> Response {
         let Some(known) = self.action(&call.action) else {
             let message = format!("this bridge has no tool for `{}`", call.action);
@@ -144,7 +144,7 @@ impl Server {
         response
     }
 
-    /// Returns whether the bridge file marks an action as a read.
+    /// Returns whether the bridge file marks an action as read-only.
     pub fn is_read(&self, action: &str) -> bool {
         self.action(action).is_some_and(|it| it.reads_only)
     }
@@ -153,7 +153,7 @@ impl Server {
         self.actions.get(&name.parse::<ActionName>().ok()?)
     }
 
-    /// Waits for the turn of an exclusive call. At least half of the call's time remains for the tool.
+    /// Acquires the lock for an exclusive call, leaving at least half of the call's time for the tool.
     async fn turn(
         &self,
         known: &McpAction,
@@ -202,7 +202,7 @@ impl Server {
         }
     }
 
-    /// Connects, and checks that the tool is the signed one. Also returns whether it has an output schema.
+    /// Connects and checks that the tool matches the signed one. Also returns whether it has an output schema.
     async fn prepare(&self, known: &McpAction, until: Instant) -> Result<(Link, bool), Failure> {
         let unreachable = |cause: &dyn Display| {
             Failure::transient(UNREACHABLE, format!("cannot reach the MCP server: {cause}"))
@@ -225,7 +225,7 @@ impl Server {
                 Ok(found) => Err(changed(&known.tool, found.is_some())),
                 Err(error) => {
                     link.abandon();
-                    Err(unreachable(&format!("it does not list its tools: {error}")))
+                    Err(unreachable(&format!("failed to list its tools: {error}")))
                 }
             }
         };
@@ -234,13 +234,13 @@ impl Server {
         let prepared = timeout_at(until, prepared).await;
         let prepared = prepared.map_err(|_| unreachable(&"it did not respond in time"))??;
         if began.elapsed() > CALL_AGE_MAX {
-            let message = "the MCP server has only just become ready";
+            let message = "the call was not sent because the MCP server has only just become ready";
             return Err(Failure::transient(JUST_READY, message));
         }
         Ok(prepared)
     }
 
-    /// The connection. It is opened again if it was lost, or if the secrets of a child process have changed.
+    /// Returns the connection. Reopens it if it was lost or if the child process's secrets have changed.
     async fn link(&self) -> Result<Link, OpenError> {
         let mut current = self.link.lock().await;
         if let Some(link) = current
@@ -276,17 +276,17 @@ fn changed(tool: &str, is_listed: bool) -> Failure {
     let what = if is_listed {
         "differs from the signed one"
     } else {
-        "is no longer on its server"
+        "no longer exists on its server"
     };
     let message = format!(
-        "the tool `{tool}` {what}: run `controlplane skill import mcp` again, then review and install the \
-         new version. If that is done, repeat the call"
+        "the tool `{tool}` {what}: run `controlplane skill import mcp` again, review and install the new \
+         version, and then retry the call"
     );
     Failure::permanent("TOOL_CHANGED", message)
 }
 
-/// The digest of everything that describes what a tool does. `None` if it has a number without an exact
-/// form.
+/// Returns the digest of everything that describes a tool's behavior, or `None` if that includes a number that
+/// cannot be represented exactly.
 pub fn digest(tool: &Tool) -> Option<Digest> {
     Digest::of_json(&json!({
         "name": tool.name,

@@ -17,10 +17,10 @@ use crate::{
     OUTPUT_BYTES_MAX, file::HttpAction, mcp::numbers::without_lone_surrogates, remote::Secrets,
 };
 
-/// The input that requests the exact bytes of a download, unless a parameter has this name.
+/// The input that requests the exact bytes of a download, unless the operation has a parameter with this name.
 pub const RAW_RESPONSE: &str = "rawResponse";
 
-/// Headers that are omitted from outputs. They contain credentials or concern only the connection.
+/// Headers that are omitted from outputs, because they contain credentials or apply only to the connection.
 const OMITTED: [&str; 7] = [
     "set-cookie",
     "set-cookie2",
@@ -34,7 +34,7 @@ const OMITTED: [&str; 7] = [
 pub struct Received {
     pub status: StatusCode,
     pub headers: HeaderMap,
-    /// `None` if the body is larger than an output may be.
+    /// `None` if the body exceeds the output size limit.
     pub bytes: Option<Vec<u8>>,
 }
 
@@ -67,8 +67,8 @@ pub async fn fetch(client: &Client, request: Request) -> Result<Received, reqwes
     })
 }
 
-/// Some servers compress a body although the request did not ask for that. It is read up to just beyond the
-/// size limit.
+/// Decompresses a body, reading up to one byte past the size limit. Some servers compress a body even if the
+/// request did not accept compression.
 fn decompressed(headers: &HeaderMap, bytes: &[u8]) -> Option<Vec<u8>> {
     let decoder: Box<dyn Read + '_> = match headers
         .get(CONTENT_ENCODING)?
@@ -94,7 +94,7 @@ impl Received {
         self.headers.get(name)?.to_str().ok()
     }
 
-    /// The output of the step, or `None` if the body is too large. With `is_raw`, text is not decoded.
+    /// Returns the step's output, or `None` if the body is too large. With `is_raw`, text is not decoded.
     pub fn output(&self, action: &HttpAction, is_raw: bool, secrets: &Secrets) -> Option<Value> {
         let bytes = self.bytes.as_deref()?;
         let status = self.status.as_u16();
@@ -117,14 +117,14 @@ impl Received {
             None => json!({
                 "status": status,
                 "headers": headers,
-                // Bytes have their own field, so that a plan never passes their base64 on as text.
+                // Binary data has its own field, so that a plan never mistakes its base64 for text.
                 "body": null,
                 "bodyBase64": STANDARD.encode(secrets.mask_bytes(bytes)),
             }),
         })
     }
 
-    /// The headers by lower-case name. Repeated headers are joined by commas.
+    /// Returns the headers by lowercase name. Repeated headers are joined with commas.
     fn header_fields(&self) -> Value {
         let names = self.headers.keys();
         let names = names.filter(|name| !OMITTED.contains(&name.as_str()));
@@ -140,7 +140,7 @@ impl Received {
     }
 }
 
-/// The body as text, or `None` if it is binary or cannot be decoded without loss.
+/// Decodes the body as text. Returns `None` if it is binary or cannot be decoded without loss.
 fn decoded(bytes: &[u8], media_type: &str) -> Option<String> {
     let essence = media::essence(media_type);
     let charset = media::charset(media_type);

@@ -1,14 +1,15 @@
-//! Detects a path parameter that would make the server run another operation than the one that policy evaluated.
+//! Detects a path parameter that would make the server run a different operation from the one that policy
+//! evaluated.
 //!
-//! `POST /orders/{id}` with the id `8/purge` is sent as `/orders/8%2Fpurge`, and many frameworks decode that before
-//! routing. With the id `import`, any framework selects `POST /orders/import`.
+//! `POST /orders/{id}` with the ID `8/purge` is sent as `/orders/8%2Fpurge`, which many frameworks decode before
+//! routing. With the ID `import`, any framework selects `POST /orders/import`.
 
 use percent_encoding::percent_decode_str;
 
 use crate::file::{HttpAction, HttpApi};
 
-/// The longest segment that is matched exactly. A longer one matches every pattern of several pieces whose
-/// literal ends it has, which bounds the cost.
+/// The longest segment that is matched exactly. To bound the cost, a longer segment matches any multi-piece pattern
+/// whose literal prefix and suffix it has.
 const SEGMENT_BYTES_MAX: usize = 256;
 
 /// All operations of an API, including those that the bridge does not serve.
@@ -18,7 +19,7 @@ struct Route {
     method: String,
     path: String,
     segments: Vec<Vec<Piece>>,
-    /// The length of all literal text. A router prefers the route that has more.
+    /// The total length of the literal text. Routers prefer the route with more.
     specificity: usize,
 }
 
@@ -30,7 +31,7 @@ enum Piece {
 }
 
 impl Routes {
-    /// A file without `routes` has only those of its actions.
+    /// Returns the routes of an API. If `routes` is empty, uses the routes of its actions.
     pub fn of(api: &HttpApi) -> Self {
         let listed = api.routes.iter().filter_map(|it| it.split_once(' '));
         let served = api.actions.values().filter(|_| api.routes.is_empty());
@@ -45,7 +46,7 @@ impl Routes {
         let segments: Vec<&str> = decoded.split('/').filter(|it| !it.is_empty()).collect();
         if segments.iter().any(|it| matches!(*it, "." | "..")) {
             return Err(
-                "a path parameter contains the segment `.` or `..`: pass a normalised path"
+                "a path parameter contains the segment `.` or `..`: pass a normalized path"
                     .to_owned(),
             );
         }
@@ -78,7 +79,7 @@ impl Route {
     }
 
     /// Returns whether a request for `own` matches this route. A document does not specify which parameters span
-    /// several segments, so the last one of either route may.
+    /// several segments, so the last parameter of either route is assumed to be able to.
     fn is_reached(&self, own: &Self, segments: &[&str]) -> bool {
         if segments.len() < self.segments.len() {
             return false;
@@ -127,7 +128,7 @@ impl Piece {
         match self {
             Self::Literal(literal) => literal == text,
             Self::Text => true,
-            // Servers read more than digits as an integer: `+8`, `8.0`, `0x8`, `8abc`.
+            // Servers accept more than plain digits as an integer: `+8`, `8.0`, `0x8`, `8abc`.
             Self::Integer => text
                 .trim_start()
                 .trim_start_matches(['+', '-'])

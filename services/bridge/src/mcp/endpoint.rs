@@ -1,4 +1,4 @@
-//! How an MCP server is reached: over HTTP, or as a child process.
+//! The endpoint of an MCP server: an HTTP URL or a child process.
 
 use std::{collections::BTreeMap, fmt, io, process::Stdio, time::Duration};
 
@@ -13,8 +13,8 @@ use crate::{
     remote::{Connection, Secrets},
 };
 
-/// The largest message that is read from a server. A result may have its content twice, as text and as
-/// structured content.
+/// The maximum size of a message from a server. A result may include its content twice, as text and as structured
+/// content.
 pub const MESSAGE_BYTES_MAX: usize = contracts::size::RESULT_BYTES_MAX;
 
 const START_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
@@ -22,14 +22,14 @@ const START_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 /// The variables that a child process inherits, besides those in the bridge file.
 const INHERITED: [&str; 7] = ["PATH", "HOME", "USER", "LANG", "LC_ALL", "TMPDIR", "TZ"];
 
-/// The longest line of a child's standard error that is logged.
+/// The maximum length of a logged line from a child's standard error.
 const LINE_CHARS_MAX: usize = 500;
 
 pub type Environment = BTreeMap<String, String>;
 
 pub struct Endpoint {
     pub kind: Kind,
-    /// The longest time for connecting and listing the tools.
+    /// The timeout for connecting and listing the tools.
     pub start_timeout: Duration,
 }
 
@@ -51,12 +51,12 @@ impl Endpoint {
             kind,
             start_timeout: start_timeout_ms.map_or(START_TIMEOUT_DEFAULT, Duration::from_millis),
         };
-        // A missing secret is reported when the bridge starts.
+        // Report a missing secret when the bridge starts.
         endpoint.environment()?;
         Ok(endpoint)
     }
 
-    /// The current values of the variables that the bridge file sets for a child process.
+    /// Returns the current values of the variables that the bridge file sets for a child process.
     pub fn environment(&self) -> Result<Environment, Unusable> {
         let Kind::Process(process, secrets) = &self.kind else {
             return Ok(Environment::new());
@@ -74,7 +74,7 @@ impl Endpoint {
         }
     }
 
-    /// Masks credentials in a message, and replaces the URL with its host: path and query may be secret.
+    /// Masks credentials in a message and replaces the URL with its host, because the path and query may be secret.
     pub fn redact(&self, message: &str) -> String {
         let message = match &self.kind {
             Kind::Http(connection) => message.replace(connection.url().as_str(), &self.to_string()),
@@ -95,7 +95,7 @@ impl fmt::Display for Endpoint {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "a child process gets a part of this one's environment"
+    reason = "a child process inherits part of this process's environment"
 )]
 pub fn start(
     process: &Process,
@@ -134,14 +134,14 @@ pub fn start(
     Ok(transport)
 }
 
-/// Logs a child's standard error as quoted strings, so that it cannot pass for lines of our log.
+/// Logs a child's standard error as quoted strings, so that it cannot forge lines in the bridge's log.
 async fn log(program: String, stderr: impl AsyncRead + Unpin, secrets: Secrets) {
     let mut lines = BufReader::new(stderr).split(b'\n');
     while let Ok(Some(line)) = lines.next_segment().await {
         let line = secrets.mask(&String::from_utf8_lossy(&line));
         let line: String = line.trim_end().chars().take(LINE_CHARS_MAX).collect();
         if !line.is_empty() {
-            tracing::info!(program, said = ?line, "the MCP server");
+            tracing::info!(program, said = ?line, "MCP server output");
         }
     }
 }

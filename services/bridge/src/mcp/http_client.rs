@@ -1,8 +1,9 @@
-//! The HTTP client below the MCP transport. It adds the current credentials to each request, and detects a
-//! session that the server has forgotten.
+//! The HTTP client underlying the MCP transport. It adds the current credentials to each request and detects
+//! sessions that the server has lost.
 //!
-//! The specification requires status 404 for an unknown session, but real servers send 400, 401, 500 or a
-//! JSON-RPC error. After any failed request in a session, a ping therefore shows whether the session exists.
+//! The specification requires status 404 for an unknown session, but real servers send 400, 401, 500 or a JSON-RPC
+//! error. After any failed request in a session, the client therefore sends a ping to check whether the session
+//! still exists.
 
 mod exact;
 
@@ -43,12 +44,12 @@ type Posted = Result<StreamableHttpPostResponse, Error>;
 #[derive(Clone)]
 pub struct HttpClient {
     pub connection: Connection,
-    /// Set once the server has forgotten the session.
+    /// Set once the server has lost the session.
     pub is_lost: Arc<AtomicBool>,
 }
 
 impl HttpClient {
-    /// The current credentials, and the URL and headers with them.
+    /// Returns the current credentials, and the URL and headers with the credentials applied.
     async fn authorise(
         &self,
         mut headers: Headers,
@@ -61,7 +62,7 @@ impl HttpClient {
         Ok((credentials, url, headers))
     }
 
-    /// Posts a message, and once more if the server rejected credentials that have been renewed since.
+    /// Posts a message. Retries once if the server rejected credentials that have since been renewed.
     async fn post(
         &self,
         message: &ClientJsonRpcMessage,
@@ -133,7 +134,7 @@ impl StreamableHttpClient for HttpClient {
         let Some(session) = session else {
             return posted;
         };
-        // An internal error may have come after the effect, so it never permits a repetition.
+        // An internal error may have occurred after the effect, so it never allows a retry.
         let was_rejected = match &posted {
             Ok(StreamableHttpPostResponse::Json(JsonRpcMessage::Error(failure), _)) => {
                 failure.error.code != ErrorCode::INTERNAL_ERROR
@@ -156,8 +157,8 @@ impl StreamableHttpClient for HttpClient {
         } else if posted.is_err() {
             posted
         } else {
-            // Such an error often has no id, and the request would wait for its timeout.
-            let message = "the server reported an internal error, and has lost the session";
+            // Such an error often has no ID, so the request would otherwise wait until it times out.
+            let message = "the server reported an internal error and lost the session";
             Err(Error::UnexpectedServerResponse(message.into()))
         }
     }
@@ -195,7 +196,7 @@ impl StreamableHttpClient for HttpClient {
     }
 }
 
-/// The HTTP error behind a failed request.
+/// Returns the HTTP error that caused a failed request.
 pub fn cause(error: &ServiceError) -> Option<&Error> {
     let ServiceError::TransportSend(sent) = error else {
         return None;
@@ -203,8 +204,8 @@ pub fn cause(error: &ServiceError) -> Option<&Error> {
     sent.error.downcast_ref()
 }
 
-/// Returns whether a request never reached the server, or was rejected for its unknown session. A new
-/// connection can then send it again.
+/// Returns whether a request never reached the server or was rejected because its session is unknown. It can then
+/// be resent on a new connection.
 pub fn was_not_handled(error: &ServiceError) -> bool {
     cause(error).is_some_and(|cause| {
         matches!(cause, Error::SessionExpired)
@@ -217,7 +218,7 @@ pub fn is_unauthorised(error: &Error) -> bool {
         || matches!(error, Error::UnexpectedServerResponse(text) if text.starts_with("HTTP 401"))
 }
 
-/// The reason why no credentials were available, if nothing was sent for that reason.
+/// Returns the credentials error if a request was not sent because no credentials were available.
 pub fn missing_credentials(error: &Error) -> Option<&CredentialsError> {
     let Error::Io(error) = error else {
         return None;
@@ -225,7 +226,7 @@ pub fn missing_credentials(error: &Error) -> Option<&CredentialsError> {
     error.get_ref()?.downcast_ref()
 }
 
-/// The URL may have a secret in its query.
+/// Removes the URL from an error, because its query may contain a secret.
 fn without_url(error: Error) -> Error {
     if let Error::Client(error) = error {
         Error::Client(error.without_url())

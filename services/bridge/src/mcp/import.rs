@@ -1,4 +1,4 @@
-//! The actions that the tools, prompts and resources of an MCP server could be.
+//! Imports the tools, prompts and resources of an MCP server as actions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,17 +23,17 @@ use crate::{
     proposal::{Found, LeftOut, action_name, classify},
 };
 
-/// How servers that never set `isError` commonly begin an error.
+/// Common error prefixes of servers that never set `isError`.
 const ERROR_PREFIXES: [&str; 2] = ["Error: ", "Database error: "];
 
-/// The time for one call. A direct call has only its client's timeout, which is five minutes at most in the
-/// usual frameworks.
+/// The default timeout for one call. A direct call is limited only by its client's timeout, which is at most five
+/// minutes in common frameworks.
 const CALL_TIMEOUT_MS_DEFAULT: u64 = 5 * 60 * 1000;
 
-/// The most resource URIs that a manifest records, to select the server of a URI.
+/// The maximum number of resource URIs that a manifest records for routing a URI to its server.
 const PREFIXES_MAX: usize = 100;
 
-/// A reason why the tools of a server are not known.
+/// An error that prevents listing a server's tools.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     #[error(transparent)]
@@ -42,7 +42,7 @@ pub enum ImportError {
     Open(#[from] OpenError),
 }
 
-/// Timeouts that differ from the defaults.
+/// Overrides for the default timeouts.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Timeouts {
     pub start_ms: Option<u64>,
@@ -87,7 +87,7 @@ pub async fn ask(server: McpServer, timeouts: Timeouts) -> Result<Offered, Impor
     if let Some((resources, templates)) = &listing.resources {
         actions.add_resources(resources, templates);
     }
-    // A child process is built for one client, but the bridge sends it the calls of all agents and plans.
+    // A stdio server is designed for one client, but the bridge sends it calls from all agents and plans.
     let is_process = matches!(server, McpServer::Process(_));
     for action in actions.requests.values_mut() {
         action.exclusive = is_process && action.method.is_tool() && !action.reads_only;
@@ -110,7 +110,8 @@ pub async fn ask(server: McpServer, timeouts: Timeouts) -> Result<Offered, Impor
 }
 
 async fn list(link: &Link, endpoint: &Endpoint) -> Result<Listing, OpenError> {
-    /// Servers declare a capability and then implement only some of its requests.
+    /// Treats an unimplemented method as an empty list. Some servers declare a capability but implement only some
+    /// of its requests.
     fn optional<T>(listed: Result<Vec<T>, ServiceError>) -> Result<Vec<T>, ServiceError> {
         match listed {
             Err(ServiceError::McpError(error)) if error.code == ErrorCode::METHOD_NOT_FOUND => {
@@ -155,14 +156,14 @@ impl Actions {
         let Some(digest) = super::digest(tool) else {
             return self.skip(
                 &tool.name,
-                "its schemas have a number without an exact form",
+                "its schemas contain a number that cannot be represented exactly",
             );
         };
         let hints = tool.annotations.as_ref();
         let mut listing = fields(tool);
         listing.retain(|name, _| !["name", "description", "inputSchema"].contains(&name.as_str()));
         if let Some(schema) = listing.get_mut("outputSchema") {
-            // The action has the schema. This only records that the tool declares one.
+            // The schema is stored in the action. This entry only records that the tool declares one.
             *schema = json!({});
         }
         let input = Value::Object(tool.input_schema.as_ref().clone());
@@ -187,7 +188,7 @@ impl Actions {
             }
             (definition.retry, definition.remembers_keys) = (Some(retry), Some(is_idempotent));
         }
-        // The result of a read is data, which may begin with any word.
+        // The result of a read is data, which may start with any word.
         let may_hide_errors = definition.effect != Effect::Read && tool.output_schema.is_none();
         let error_prefixes = ERROR_PREFIXES.iter().filter(|_| may_hide_errors);
         let request = McpAction {
@@ -273,7 +274,7 @@ impl Actions {
             visible: BTreeMap::new(),
             timeout_ms: Some(self.timeout_ms),
             retry: None,
-            // If the field were absent, raising the effect to `write` would imply it.
+            // Always set, because otherwise raising the effect to `write` would imply it.
             remembers_keys: Some(false),
             mcp: Some(listing),
         }
@@ -316,8 +317,8 @@ fn fields(listed: &impl Serialize) -> Map<String, Value> {
     json!(listed).as_object().cloned().unwrap_or_default()
 }
 
-/// Effect and risk by what a server says of its tool. It may say anything, so a person looks through
-/// them. A tool of which nothing is said may do anything outside.
+/// Derives effect and risk from a tool's hints. The hints are untrusted, so a reviewer must check the result. A
+/// tool without hints is assumed to have arbitrary external effects.
 fn judged(hints: Option<&ToolAnnotations>) -> (Effect, DeclaredRisk) {
     let unknown = (Effect::External, DeclaredRisk::Medium);
     let Some(hints) = hints else { return unknown };
@@ -333,7 +334,7 @@ fn judged(hints: Option<&ToolAnnotations>) -> (Effect, DeclaredRisk) {
     }
 }
 
-/// The output of a tool that declares no schema.
+/// Returns the output schema for a tool that declares none.
 fn unstructured_output() -> Value {
     json!({
         "type": "object",

@@ -41,16 +41,16 @@ use super::{
 };
 use crate::file::McpMethod;
 
-/// The longest time for a connection to close in order.
+/// The timeout for closing a connection gracefully.
 const CLOSE_WITHIN: Duration = Duration::from_secs(5);
 
-/// The time after which the tools are listed again before a call. Not every server announces changes.
+/// How long the tool list is cached before a call refreshes it. Not every server announces changes.
 const LISTED_FOR: Duration = Duration::from_secs(10);
 
-/// The progress notifications that may wait to be forwarded. Older ones are dropped.
+/// The maximum number of progress notifications queued for forwarding. Older ones are dropped.
 const PROGRESS_QUEUE: usize = 256;
 
-/// A reason why a server cannot be used now.
+/// An error that prevents connecting to a server.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error("cannot start `{program}`: {source}")]
@@ -62,9 +62,9 @@ pub enum OpenError {
     Credentials(Failure),
     #[error("the MCP handshake failed: {0}")]
     Handshake(String),
-    #[error("it does not list its {0}: {1}")]
+    #[error("failed to list its {0}: {1}")]
     List(&'static str, String),
-    #[error("it did not start within {} s: raise the start timeout if it needs longer", .0.as_secs_f64())]
+    #[error("it did not start within {} s: increase the start timeout if it needs longer", .0.as_secs_f64())]
     Timeout(Duration),
 }
 
@@ -78,7 +78,7 @@ pub struct Link {
     is_lost: Arc<AtomicBool>,
 }
 
-/// A tool as the server lists it now.
+/// A tool as the server currently lists it.
 #[derive(Clone, Copy)]
 pub struct ListedTool {
     pub digest: Digest,
@@ -90,8 +90,8 @@ struct Listed {
     at: Instant,
 }
 
-/// The client's side of the protocol. It declares no capability, so a server cannot request input from a
-/// model or a user. Policy has not evaluated such requests.
+/// The client side of the protocol. It declares no capabilities, so a server cannot request input from a model or a
+/// user, which policy has not evaluated.
 struct Client {
     has_changed: AtomicBool,
     progress: broadcast::Sender<ProgressNotificationParam>,
@@ -102,7 +102,7 @@ impl ClientHandler for Client {
         let version = env!("CARGO_PKG_VERSION");
         let name = Implementation::new("control-plane-bridge", version);
         let mut config = ClientConfig::new(ClientCapabilities::default(), name);
-        // The newest version with a handshake. Later ones are selected by each request.
+        // The newest version that uses a handshake. Later versions are selected per request.
         config.protocol_version = ProtocolVersion::V_2025_11_25;
         config
     }
@@ -137,7 +137,7 @@ impl Link {
             };
             let connect = |mode| connect(endpoint, &environment, &is_lost, mode);
             let service = match connect(newest).await {
-                // An older server may respond with anything to a request that it does not know.
+                // An older server may respond to an unknown request in arbitrary ways.
                 Err(OpenError::Handshake(_) | OpenError::Credentials(_)) => {
                     connect(ClientLifecycleMode::Initialize).await?
                 }
@@ -162,8 +162,8 @@ impl Link {
         })
     }
 
-    /// Returns whether the connection is open, and a child process still has the current secrets. A secret
-    /// that cannot be read at the moment is no reason to restart it.
+    /// Returns whether the connection is open and a child process still has the current secrets. A temporarily
+    /// unreadable secret does not cause a restart.
     pub(super) fn is_usable(&self, endpoint: &Endpoint) -> bool {
         let is_rotated = endpoint
             .environment()
@@ -183,12 +183,12 @@ impl Link {
         self.service.peer()
     }
 
-    /// A tool as it is now. `None` if the server has no such tool.
+    /// Returns the current listing of a tool, or `None` if the server has no such tool.
     pub async fn tool(&self, name: &str) -> Result<Option<ListedTool>, ServiceError> {
         let mut listed = self.listed.lock().await;
         let has_changed = &self.service.service().has_changed;
         if has_changed.swap(false, Ordering::Relaxed) {
-            // The list stays outdated if the request fails or is cancelled.
+            // Clear the list first, so that it remains invalidated if the request fails or is canceled.
             listed.tools.clear();
         }
         if listed.tools.is_empty() || listed.at.elapsed() >= LISTED_FOR {
@@ -223,7 +223,7 @@ impl Link {
                 }
             }
         };
-        // Notifications are handled by other tasks, so the response may have overtaken the last ones.
+        // Other tasks handle notifications, so the response may have arrived before the last ones.
         tokio::task::yield_now().await;
         while let Ok(it) = notifications.try_recv() {
             if it.progress_token == token {
@@ -274,8 +274,8 @@ impl Link {
         self.peer().send_request_with_option(request, options).await
     }
 
-    /// Closes the connection, and ends the child process if there is one. If calls still use it, it ends
-    /// with them.
+    /// Closes the connection and stops the child process, if any. If calls are still using the connection, it
+    /// closes when they finish.
     pub async fn close(self) {
         if let Some(mut service) = Arc::into_inner(self.service) {
             let _ = service.close_with_timeout(CLOSE_WITHIN).await;
@@ -299,7 +299,7 @@ impl Listed {
     }
 }
 
-/// All tools of a server. One that has only prompts or resources may reject the request.
+/// Lists all tools of a server. A server that has only prompts or resources may reject the request.
 pub(super) async fn list_tools(peer: &Peer<RoleClient>) -> Result<Vec<Tool>, ServiceError> {
     let is_undeclared = peer
         .peer_info()
@@ -324,7 +324,7 @@ async fn connect(
         Kind::Http(connection) => {
             let mut config =
                 StreamableHttpClientTransportConfig::with_uri(connection.url().as_str());
-            // A new session may have other tools, which are checked before the call is sent again.
+            // A new session may have different tools, which must be checked before the call is resent.
             config.reinit_on_expired_session = false;
             config.max_json_response_size = endpoint::MESSAGE_BYTES_MAX;
             config.max_sse_event_size = endpoint::MESSAGE_BYTES_MAX;

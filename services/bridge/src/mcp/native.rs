@@ -1,9 +1,9 @@
-//! The response of an MCP server as it was sent. A step stores it beside its output, so that plans read the
-//! output and agents receive the original.
+//! The original response of an MCP server. A step stores it alongside its output, so that plans read the output and
+//! agents receive the original.
 //!
-//! Parts that the output already contains are stored once: `{"mcp": <result>, "shared": {<pointer into the
-//! result>: <pointer into the output>}}`, with `null` at each shared location. A JSON-RPC error is stored as
-//! `{"mcpError": <error>}`.
+//! Parts that the output already contains are stored once: `{"mcp": <result>, "shared": {<pointer into the result>:
+//! <pointer into the output>}}`, with `null` at each shared location. A JSON-RPC error is stored as `{"mcpError":
+//! <error>}`.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use rmcp::{ErrorData, model::CallToolResult};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// What the server responded.
+/// The server's response.
 #[derive(Debug, Clone, PartialEq)]
 pub enum NativeResult {
     Result(Box<CallToolResult>),
@@ -19,7 +19,7 @@ pub enum NativeResult {
 }
 
 impl NativeResult {
-    /// Restores a response. `None` if `native` is from another kind of worker, or is malformed.
+    /// Restores a response. Returns `None` if `native` is malformed or comes from another kind of worker.
     pub fn decode(native: &Value, output: Option<&Value>) -> Option<Self> {
         if let Some(error) = native.get("mcpError") {
             return ErrorData::deserialize(error).ok().map(Self::Error);

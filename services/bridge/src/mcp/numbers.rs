@@ -1,5 +1,5 @@
-//! Keeps the digits of long numbers in MCP messages. `rmcp` would round them while parsing, so they are
-//! [tagged](decimal) before it reads a message, and untagged after it has written one.
+//! Preserves the digits of long numbers in MCP messages. `rmcp` would round them while parsing, so they are
+//! [tagged](decimal) before it reads a message, and untagged after it writes one.
 
 use std::{borrow::Cow, io, os::fd::OwnedFd, process};
 
@@ -17,8 +17,8 @@ use tokio::{
 
 use super::endpoint::MESSAGE_BYTES_MAX;
 
-/// Tags the long numbers in a tool's arguments or in its structured result. Schemas, ids and progress keep
-/// ordinary numbers.
+/// Tags the long numbers in a tool's arguments or structured result. Numbers in schemas, IDs and progress are left
+/// unchanged.
 pub fn tag(message: Vec<u8>) -> Vec<u8> {
     #[derive(Deserialize)]
     struct Message<'a> {
@@ -57,8 +57,8 @@ pub(super) fn read(message: Vec<u8>) -> Vec<u8> {
     }
 }
 
-/// Replaces each escaped half of a UTF-16 surrogate pair with U+FFFD. JavaScript writes one when it truncates
-/// a string inside an emoji, and `rmcp` would discard the whole message.
+/// Replaces each escaped unpaired UTF-16 surrogate with U+FFFD. JavaScript produces one when it truncates a string
+/// inside an emoji, and `rmcp` would discard the whole message.
 pub fn without_lone_surrogates(json: &[u8]) -> Cow<'_, [u8]> {
     const ESCAPE_BYTES: usize = 6;
     let unit = |at: usize| {
@@ -84,8 +84,8 @@ pub fn without_lone_surrogates(json: &[u8]) -> Cow<'_, [u8]> {
     repaired
 }
 
-/// Copies messages, one on each line, until either side closes. A line over the size limit is copied
-/// unchanged, so that its reader reports it.
+/// Copies newline-delimited messages until either side closes. A line over the size limit is copied unchanged, so
+/// that its reader reports it.
 pub async fn relay(
     from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
@@ -103,7 +103,7 @@ pub async fn relay(
     }
 }
 
-/// Puts a [`relay`] before the standard input and after the standard output of a child process.
+/// Inserts a [`relay`] before the standard input and after the standard output of a child process.
 #[derive(Debug)]
 pub(super) struct Relays;
 
@@ -126,7 +126,7 @@ impl CommandWrapper for Relays {
     }
 }
 
-/// The reading and the writing end of a pipe, in the types that a child process has.
+/// Creates a pipe whose read and write ends have the types of a child process's streams.
 fn pipe() -> io::Result<(ChildStdout, ChildStdin)> {
     let (reader, writer) = io::pipe()?;
     Ok((

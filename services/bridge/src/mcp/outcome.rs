@@ -1,4 +1,4 @@
-//! What the response of a tool, or its absence, means for the effect.
+//! Determines the outcome of an effect from a tool's response or its absence.
 
 use reqwest::StatusCode;
 use rmcp::{
@@ -29,7 +29,7 @@ pub fn of(
     let mut result = match result {
         Ok(ServerResult::InputRequiredResult(_)) => {
             let message =
-                "the tool requests input from a user or a model, which no approval covers";
+                "the tool requested input from a user or a model, which no approval covers";
             return Reply::Error(Failure::permanent("TOOL_ASKS", message)).into();
         }
         Ok(ServerResult::CreateTaskResult(_)) => {
@@ -42,7 +42,7 @@ pub fn of(
     };
     secrets.mask_json(&mut result);
     if let Value::Object(fields) = &mut result {
-        // These describe the connection to the bridge. The agent's connection has its own.
+        // These fields describe the bridge's connection. The agent's connection has its own values.
         for field in ["resultType", "ttlMs", "cacheScope"] {
             fields.shift_remove(field);
         }
@@ -65,7 +65,7 @@ fn tool_result(mut result: Value, action: &McpAction, has_output_schema: bool) -
     if result.get("isError") == Some(&Value::Bool(true))
         || action.error_prefixes.iter().any(begins_with)
     {
-        // The tool may have failed after its effect, so a plan does not repeat it automatically.
+        // The tool may have failed after its effect, so the step is not retried automatically.
         let failure = in_doubt_permanently("TOOL_FAILED", text(&result));
         return Response::from(Reply::Error(failure)).with_native(native::encode(result, None));
     }
@@ -83,8 +83,8 @@ fn tool_result(mut result: Value, action: &McpAction, has_output_schema: bool) -
     Response::succeeded(output).with_native(native)
 }
 
-/// What plans read: the structured content of a tool with an output schema. For other tools, the text, all
-/// other content and any structured content.
+/// Builds the output that plans read. For a tool with an output schema, this is the structured content. For other
+/// tools, it is the text, all other content and any structured content.
 fn output(result: &Value, action: &McpAction, has_output_schema: bool) -> Value {
     let structured = result.get("structuredContent");
     let has_text = |it: &Value| it.get("text").is_some_and(Value::is_string);
@@ -124,7 +124,7 @@ fn within_limit(output: Value) -> Result<Value, Failure> {
 
 fn too_large(length: &str) -> Failure {
     let message = format!(
-        "the result has {length} bytes, and the limit is {OUTPUT_BYTES_MAX}: request a smaller part"
+        "the result is {length} bytes, but the limit is {OUTPUT_BYTES_MAX}: request less data"
     );
     in_doubt_permanently("OUTPUT_TOO_LARGE", message)
 }
@@ -146,7 +146,7 @@ fn protocol_error(error: &ErrorData, secrets: &Secrets) -> Response {
     Response::from(Reply::Error(failure)).with_native(native::encode_error(&error))
 }
 
-/// The outcome of a call without a response.
+/// Returns the failure for a call that received no response.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "after any other error, the outcome is unknown"
@@ -173,7 +173,7 @@ fn broken(error: &ServiceError) -> Failure {
     }
 }
 
-/// The failure of a request that had no credentials, or whose credentials the server rejected.
+/// Returns the failure for a request whose credentials were unavailable or rejected by the server.
 pub fn credentials_failure(error: &HttpError) -> Option<Failure> {
     if let Some(missing) = http_client::missing_credentials(error) {
         return Some(missing.failure());
@@ -206,7 +206,7 @@ fn over_http(error: &HttpError) -> Failure {
         HttpError::HttpStatus(response)
             if response.status == StatusCode::TOO_MANY_REQUESTS.as_u16() =>
         {
-            Failure::transient("TOOL_BUSY", "the MCP server limits the rate of requests")
+            Failure::transient("TOOL_BUSY", "the MCP server's rate limit was exceeded")
         }
         HttpError::Sse(_) => Failure::in_doubt("TOOL_BROKE_OFF", "the response was interrupted"),
         error => Failure::in_doubt("TOOL_BROKE_OFF", error.to_string()),

@@ -1,5 +1,5 @@
-//! Long numbers over HTTP. `rmcp` would round them in requests and in JSON responses, so tool calls are sent here
-//! instead.
+//! Preserves long numbers over HTTP. `rmcp` would round them in requests and JSON responses, so this module sends
+//! tool calls instead.
 
 use contracts::canonical::decimal;
 use futures::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
@@ -20,14 +20,14 @@ const SESSION_ID: &str = "mcp-session-id";
 
 type Events = BoxStream<'static, Result<Sse, SseError>>;
 
-/// The body of a tool call or of another message with a long number, or `None` for any other message.
+/// Returns the body of a tool call or of any message with a long number, and `None` for other messages.
 pub fn body(message: &ClientJsonRpcMessage) -> Option<String> {
     let json = serde_json::to_string(message).ok()?;
     let is_call = matches!(message, JsonRpcMessage::Request(it) if matches!(it.request, ClientRequest::CallToolRequest(_)));
     (is_call || json.contains(decimal::TAG)).then(|| decimal::untag(&json).into_owned())
 }
 
-/// Posts a request. A JSON response is tagged, and a stream is left to [`tagged`].
+/// Posts a request. A JSON response is tagged here; a stream must be passed to [`tagged`].
 pub async fn post(
     client: &Client,
     url: &str,
@@ -82,7 +82,7 @@ pub async fn post(
     Ok(StreamableHttpPostResponse::Json(message?, None))
 }
 
-/// The error that `rmcp` reports for a status.
+/// Returns the error that `rmcp` reports for a status.
 fn failure(status: StatusCode) -> Error {
     if status == StatusCode::TOO_MANY_REQUESTS || status.is_server_error() {
         return HttpStatusError::new(status.as_u16(), None).into();
