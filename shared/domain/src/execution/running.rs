@@ -1,7 +1,6 @@
-//! The executor's decisions: the events that are due in a state at an instant.
+//! The executor's decisions: the events that are due for a given state and time.
 //!
-//! [`drive`] returns the due events in a stable order. If only a prefix of them was stored, it
-//! returns the rest.
+//! [`drive`] returns the due events in a stable order. If only a prefix of them was stored, it returns the rest.
 
 use contracts::{
     event::Event,
@@ -29,7 +28,7 @@ use crate::binding;
 
 pub use super::context::Context;
 
-/// The longest time that a plan waits to be started by hand: seven days.
+/// Maximum time that a plan waits for a manual start: 7 days.
 pub const START_EXPIRES_AFTER_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
@@ -52,8 +51,8 @@ pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
     let is_done = running_run(known).is_some_and(Run::is_done);
     if known.head.version >= known.rules.events_max() && !is_done {
         let message = format!(
-            "its history has {} events, and no execution may have more: check which steps completed, \
-             and submit only the others",
+            "the history has {} events and has reached the limit for one execution: check which steps \
+             completed, and resubmit only the others",
             known.head.version
         );
         let reason = Reason::plan(FailureCode::HistoryFull, &message);
@@ -62,8 +61,7 @@ pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
     match &known.stage {
         Stage::Verified(verified) => start(known, verified, context),
         Stage::Running(run) => running(known, run, context),
-        // The planner, the verifier or an outside planner has the next move, or the execution has
-        // ended.
+        // The planner, the verifier or an external planner acts next, or the execution has finished.
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
@@ -75,8 +73,8 @@ pub fn drive(state: &Execution, context: &Context<'_>) -> Vec<Event> {
     }
 }
 
-/// Records the successes that were reported after the end. Only a retry continues the execution,
-/// and it is requested from outside.
+/// Records successes that were reported after the execution finished. Only an explicit retry request resumes the
+/// execution.
 fn after_the_end(known: &Known, context: &Context<'_>) -> Vec<Event> {
     let Stage::Failed { run: Some(run), .. } = &known.stage else {
         return Vec::new();
@@ -87,9 +85,8 @@ fn after_the_end(known: &Known, context: &Context<'_>) -> Vec<Event> {
         .collect()
 }
 
-/// Decides on a deadline that has passed. Recorded times count, as for an approval, and not the
-/// time at which the executor woke. Reported ends are therefore taken first, and a run whose last
-/// step ended in time is done.
+/// Handles an expired deadline. As with approvals, recorded times count, not the time at which the executor woke
+/// up. Reported results are therefore processed first, and a run whose last step finished in time still completes.
 fn too_late(known: &Known, deadline: Timestamp, context: &Context<'_>) -> Option<Event> {
     if let Stage::Running(run) = &known.stage {
         let steps = &run.judged.compiled.plan.steps;
@@ -103,7 +100,7 @@ fn too_late(known: &Known, deadline: Timestamp, context: &Context<'_>) -> Option
             return None;
         }
     }
-    let reason = Reason::deadline("the deadline of the intent has passed");
+    let reason = Reason::deadline("the intent's deadline has passed");
     Some(stop(known, reason, context))
 }
 
@@ -114,7 +111,7 @@ fn start(known: &Known, verified: &Verified, context: &Context<'_>) -> Vec<Event
     }
     let Some(mode) = verified.mode(&known.intent) else {
         if context.now >= start_deadline(verified) {
-            let reason = Reason::deadline("nobody started the plan in time");
+            let reason = Reason::deadline("the plan was not started in time");
             return vec![stop(known, reason, context)];
         }
         return Vec::new();
@@ -125,7 +122,7 @@ fn start(known: &Known, verified: &Verified, context: &Context<'_>) -> Vec<Event
             stop: Stop {
                 code: FailureCode::PolicyBlocked,
                 step: None,
-                message: "the plan does not have the hash that was judged".to_owned(),
+                message: "the plan's hash differs from the one that policy evaluated".to_owned(),
             },
             read: None,
         };
@@ -153,7 +150,7 @@ fn start(known: &Known, verified: &Verified, context: &Context<'_>) -> Vec<Event
     ]
 }
 
-/// The last instant for a manual start.
+/// Returns the deadline for a manual start.
 pub(crate) fn start_deadline(verified: &Verified) -> Timestamp {
     verified
         .judged
@@ -162,9 +159,8 @@ pub(crate) fn start_deadline(verified: &Verified) -> Timestamp {
         .plus_ms(START_EXPIRES_AFTER_MS)
 }
 
-/// Returns the events that the steps of a run need next. The end of a step changes what other steps
-/// may do, so it is returned alone. Starts, proposals and blocks do not affect each other and are
-/// returned together.
+/// Returns the next events for the steps of a run. An event that finishes a step changes what other steps may do,
+/// so it is returned alone. Starts, proposals and blocks are independent and are returned together.
 fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
     if run.is_done() {
         let run_id = run.id(known.id);
@@ -174,7 +170,8 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
     let sizes = known.rules.sizes();
     if run.weight() > sizes.run_memory {
         let message = format!(
-            "what its steps brought takes more than {} bytes of memory: keep it elsewhere, and pass on where",
+            "the step results use more than {} bytes of memory: store large data externally and pass \
+             references to it",
             sizes.run_memory
         );
         return vec![stop(
@@ -188,7 +185,7 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
     for (step, state) in run.each_step().filter(|(step, _)| step.undoes.is_none()) {
         match steps::next(known, run, step, state, context) {
             Next::Idle => {}
-            // A failure may stop the run, so nothing starts beside it.
+            // A failure may stop the run, so do not start other steps along with it.
             Next::Stop(reason) => return vec![stop(known, reason, context)],
             Next::Failed(event) => return vec![event],
             Next::Held(hold) => waiting.add(&step.id, hold),
@@ -208,7 +205,7 @@ fn running(known: &Known, run: &Run, context: &Context<'_>) -> Vec<Event> {
     if going_on.is_empty() {
         going_on.extend(over.or_else(|| waiting.news(known, run, context)));
     }
-    // A full history stops the run, also between two events of one decision.
+    // A full history stops the run, even between two events of one decision.
     let room = known.rules.events_max().saturating_sub(known.head.version);
     going_on.truncate(usize::try_from(room).unwrap_or(usize::MAX));
     going_on
@@ -225,8 +222,7 @@ fn completed(known: &Known, run_id: RunId, outcome: CompletionOutcome, now: Time
     .into()
 }
 
-/// Begins to stop the execution, or ends it at once if nothing is under way and nothing is to be
-/// undone.
+/// Starts stopping the execution, or fails it immediately if no step is running or needs compensation.
 fn stop(known: &Known, reason: Reason, context: &Context<'_>) -> Event {
     let run = running_run(known);
     let Reason { stop, read } = reason;
@@ -278,8 +274,8 @@ fn failed(known: &Known, stop: &Stop, read: Option<&Read>, context: &Context<'_>
     .into()
 }
 
-/// Ends the steps that need no answer from outside, undoes what was done, and then ends the run.
-/// Nothing else starts.
+/// Drives a stopping run: finishes the steps that need no external response, runs the compensations, and then fails
+/// the run. No other steps start.
 fn stopping(known: &Known, stop: &Stop, context: &Context<'_>) -> Vec<Event> {
     let Some(run) = running_run(known) else {
         return vec![failed(known, stop, None, context)];
@@ -298,7 +294,7 @@ fn stopping(known: &Known, stop: &Stop, context: &Context<'_>) -> Vec<Event> {
     }
     let mut steps = run.steps.values().filter(|step| step.undoes.is_none());
     if steps.any(Step::in_flight) {
-        // The run waits for the ends of these attempts. Each attempt has a time-out.
+        // Wait for these attempts to finish. Each has a timeout.
         return Vec::new();
     }
     undoing::next(known, run, stop, context)

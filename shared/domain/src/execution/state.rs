@@ -1,4 +1,4 @@
-//! The state of an execution, and what can be read from it at once.
+//! The state of an execution, and its basic accessors.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -35,7 +35,7 @@ pub enum Execution {
     Corrupt(Corruption),
 }
 
-/// The first illegal event of a history, and the reason.
+/// The first illegal event in a history, and why it is illegal.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{event}` at version {version} is illegal: {reason}")]
 pub struct Corruption {
@@ -49,36 +49,36 @@ pub struct Known {
     pub workspace: WorkspaceId,
     pub id: ExecutionId,
     pub head: Head,
-    /// The latest position of the catalogue that a decision in this history used. Later decisions
-    /// never use an earlier position. Otherwise two processes could contradict each other for ever.
+    /// The latest catalog position used by a decision in this history. Later decisions never use an earlier
+    /// position. Otherwise two processes could contradict each other forever.
     pub catalogue: u64,
     pub intent: Arc<IntentReceived>,
-    /// The deadline of the intent. A retry that is requested after the deadline removes it.
+    /// The intent's deadline. A retry requested after the deadline clears it.
     pub deadline_at: Option<Timestamp>,
     /// The trace that the caller's request belongs to.
     pub traceparent: Option<String>,
     pub tracestate: Option<String>,
     pub stage: Stage,
-    /// Set by the event that stops the execution. Nothing new starts after that.
+    /// Set by the event that stops the execution. No new work starts after that.
     pub stop: Option<Stop>,
-    /// What was told of the outside, by name.
+    /// The signals received, by name.
     pub signals: BTreeMap<SignalName, Arc<ExecutionSignalled>>,
-    /// The last comments, oldest first, and the number of all.
+    /// The most recent comments, oldest first, and the total number of comments.
     pub comments: VecDeque<Arc<ExecutionCommented>>,
     pub comment_count: u32,
-    /// The outside planner who offered the last draft.
+    /// The external planner that submitted the last draft.
     pub drafted_by: Option<Actor>,
     pub caller: Caller,
-    /// True if a step has ever waited for a hold.
+    /// Whether a step has ever been blocked by a hold.
     pub was_held: bool,
-    /// The rules of the next decision: the newest, unless replay derives an older decision again.
+    /// The rules for the next decision: the newest, unless replay is re-deriving an older decision.
     pub rules: Rules,
 }
 
-/// What the requester last reported about itself.
+/// The requester's last reported state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Caller {
-    /// It has reported nothing, or that it waits again.
+    /// The requester has reported nothing, or has reported that it is waiting again.
     Waiting,
     Disconnected {
         at: Timestamp,
@@ -91,7 +91,7 @@ pub enum Caller {
 }
 
 impl Known {
-    /// The time of the last change. Collecting the result does not change the execution.
+    /// Returns the time of the last change. Collecting the result does not count as a change.
     pub fn updated_at(&self) -> Timestamp {
         match self.caller {
             Caller::Collected { ended_at, .. } => ended_at,
@@ -99,7 +99,7 @@ impl Known {
         }
     }
 
-    /// When the requester disconnected, if it has not returned and the execution is unfinished.
+    /// Returns when the requester disconnected, if it has not reconnected and the execution is unfinished.
     pub fn caller_disconnected_at(&self) -> Option<Timestamp> {
         match self.caller {
             Caller::Disconnected { at } => Some(at).filter(|_| !self.is_ended()),
@@ -107,7 +107,7 @@ impl Known {
         }
     }
 
-    /// When the requester collected the result.
+    /// Returns when the requester collected the result.
     pub const fn collected_at(&self) -> Option<Timestamp> {
         match self.caller {
             Caller::Collected { at, .. } => Some(at),
@@ -135,12 +135,12 @@ pub enum Stage {
         attempt: u32,
         draft: Arc<PlanDrafted>,
     },
-    /// A draft did not compile and another one may follow.
+    /// A draft did not compile, and another may be submitted.
     DraftRefused {
         attempt: u32,
         findings: Vec<Finding>,
     },
-    /// A verdict is awaited.
+    /// The plan is waiting for a verdict.
     Compiled {
         compiled: Arc<PlanCompiled>,
     },
@@ -160,9 +160,9 @@ pub enum Stage {
     },
     Failed {
         stop: Stop,
-        /// Absent if the execution failed before it ran.
+        /// `None` if the execution failed before it ran.
         run: Option<Run>,
-        /// The number of a requested next run that never began because the execution failed first.
+        /// The number of a requested run that never started because the execution failed first.
         never_begun: Option<u32>,
         /// The plan and its verdict, if the execution got that far.
         compiled: Option<Arc<PlanCompiled>>,
@@ -177,13 +177,13 @@ pub struct Judged {
     pub verdict: Arc<PlanVerified>,
 }
 
-/// A judged plan that is not running yet.
+/// A plan that has a verdict but is not running yet.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Verified {
     pub judged: Judged,
-    /// The mode that a manual start or a retry asked for.
+    /// The mode requested by a manual start or a retry.
     pub start: Option<Mode>,
-    /// The steps of the run that is retried.
+    /// The steps of the run being retried.
     pub retried: Option<Retried>,
 }
 
@@ -195,33 +195,32 @@ pub struct Retried {
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Run {
-    /// Counts from 1.
+    /// The run number, starting at 1.
     pub number: u32,
     pub mode: Mode,
     pub judged: Judged,
     /// Entries for all steps of the plan.
     pub steps: BTreeMap<StepId, Step>,
     pub paused: bool,
-    /// Set if the run is paused or ever was.
+    /// Whether the run has ever been paused.
     pub was_paused: bool,
-    /// The time of the last successful end of a step in this run, or of the verdict if there was
-    /// none.
+    /// The time at which a step of this run last finished successfully, or the time of the verdict if none has.
     pub last_end_at: Timestamp,
-    /// The compensation step that was started last. It finishes before another one begins.
+    /// The most recently started compensation step. It must finish before another one starts.
     pub compensating: Option<StepId>,
 }
 
 impl Verified {
-    /// The mode of the run, or `None` as long as the plan waits for a manual start.
+    /// Returns the mode of the run, or `None` while the plan is waiting for a manual start.
     pub fn mode(&self, intent: &IntentReceived) -> Option<Mode> {
         self.start.or(match (intent.start, intent.mode) {
-            // Mode `observe` runs nothing, so there is nothing to start by hand.
+            // Mode `observe` runs nothing, so it needs no manual start.
             (Start::Auto, mode) | (Start::Manual, mode @ Mode::Observe) => Some(mode),
             (Start::Manual, Mode::Autonomous | Mode::Assist) => None,
         })
     }
 
-    /// The run that comes next.
+    /// Returns the ID of the next run.
     pub fn run_id(&self, execution: ExecutionId) -> RunId {
         RunId {
             execution,
@@ -252,7 +251,7 @@ impl Verified {
         }
     }
 
-    /// The run before the one that comes next.
+    /// Returns the run that is being retried.
     pub(super) fn last_run(&self) -> Option<Run> {
         self.retried.as_ref()?;
         let next = self.run(self.start?);
@@ -271,7 +270,7 @@ impl Run {
         }
     }
 
-    /// The steps of the plan with their states. Both are sorted by id, so no step has to be searched for.
+    /// Returns the plan's steps with their states. Both are sorted by ID, so no lookups are needed.
     pub fn each_step(&self) -> impl Iterator<Item = (&PlanStep, &Step)> {
         let planned = self.judged.compiled.plan.steps.iter();
         planned.zip(&self.steps).filter_map(|(step, (id, state))| {
@@ -289,7 +288,7 @@ impl Run {
         self.steps.values().any(Step::in_flight)
     }
 
-    /// Returns whether every step is completed or skipped, but for those that undo others.
+    /// Returns whether every step, excluding compensation steps, is completed or skipped.
     pub fn is_done(&self) -> bool {
         let mut steps = self.steps.values().filter(|step| step.undoes.is_none());
         steps.all(|step| {
@@ -300,9 +299,8 @@ impl Run {
         })
     }
 
-    /// Returns whether a person must agree before a step is attempted again whose effect may have
-    /// happened. Plans of the first compiler do not record this, so the judged effect decides for
-    /// them.
+    /// Returns whether retrying a step with an unknown outcome requires confirmation. Plans from compiler 1 do not
+    /// record this, so the effect in the verdict's facts decides for them.
     pub fn asks_before_repeat(&self, step: &PlanStep, rules: Rules) -> bool {
         let is_silent = self.judged.compiled.compiler_version < COMPILER_THAT_ASKS;
         let facts = &self.judged.verdict.facts.steps;
@@ -314,8 +312,7 @@ impl Run {
         step.ask_before_repeat || (is_silent && rules.ask_before_repeat() && is_final())
     }
 
-    /// The current verdict of policy on a step: the answer to its last proposal, or the plan's
-    /// verdict.
+    /// Returns the current policy verdict on a step: the verdict on its last proposal, or else the plan's verdict.
     pub fn verdict(&self, id: &StepId) -> Option<&StepVerdict> {
         let judged = self.steps.get(id).and_then(|step| step.judgement.as_ref());
         judged
@@ -323,7 +320,7 @@ impl Run {
             .or_else(|| self.judged.verdict.steps.get(id))
     }
 
-    /// Estimates the memory that the values of the steps take, in bytes.
+    /// Estimates the memory used by the steps' values, in bytes.
     pub(super) fn weight(&self) -> usize {
         let of_step = |step: &Step| match &step.state {
             StepState::Completed { weight, .. } | StepState::Proposed { weight, .. } => *weight,
@@ -337,7 +334,7 @@ impl Run {
         self.steps.values().map(of_step).sum()
     }
 
-    /// The result of a step for the others, once it is over.
+    /// Returns a finished step's result as seen by other steps.
     pub fn given(&self, id: &StepId) -> Option<Given<'_>> {
         self.steps.get(id)?.given()
     }
@@ -358,7 +355,7 @@ impl Execution {
         }
     }
 
-    /// The version of the last event, or 0 before the first.
+    /// Returns the version of the last event, or 0 if there is none.
     pub fn version(&self) -> u64 {
         match self {
             Self::NeverReceived => 0,

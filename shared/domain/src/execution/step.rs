@@ -22,84 +22,82 @@ use serde_json::Value;
 use super::{influence::Influence, reservation::Reservations};
 use crate::binding::Given;
 
-/// The code of an attempt that was not sent because a skill or policy changed while its start was
-/// being stored.
+/// The code for an attempt that was not sent because a skill or policy changed while its start was being stored.
 pub const FACTS_CHANGED: &str = "FACTS_CHANGED";
 
-/// The time for which a verdict lets a step start if it depends on the time of day or on a limit. It is
-/// longer than an executor takes to start a step or to try it again at once, and short enough for office
-/// hours.
+/// How long a verdict that depends on the time of day or on a budget allows a step to start. It is longer than an
+/// executor needs to start or immediately retry a step, and short enough to enforce office hours.
 pub const MOMENT_MS: u64 = 5 * 60 * 1000;
 
-/// The code of an attempt whose call was lost. Its effect may have happened.
+/// The code for an attempt whose call was lost. Its outcome is unknown.
 pub const CALL_LOST: &str = "CALL_LOST";
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Step {
     pub state: StepState,
-    /// The step that this one undoes.
+    /// The step that this step compensates.
     pub undoes: Option<StepId>,
-    /// True once another step has undone this one.
+    /// Whether this step has been compensated.
     pub undone: bool,
-    /// The version of the event that ended the step. What ended last is undone first.
+    /// The version of the event that finished the step. Steps are compensated in reverse order of this version.
     pub over_at: u64,
-    /// The same for the last effect that it completed before it was reopened.
+    /// Like `over_at`, for the last effect completed before the step was reopened.
     pub earlier_over_at: u64,
-    /// The inputs that a person gave in place of the plan's.
+    /// The correction that replaces the planned inputs.
     pub corrected: Option<Arc<StepCorrected>>,
-    /// A step that feeds or is reversed by this one, and was reopened after the correction.
+    /// A step that feeds or is compensated by this one, and was reopened after the correction.
     pub correction_outdated_by: Option<StepId>,
-    /// Its corrections, and who supplied its output, oldest first.
+    /// The step's corrections and externally supplied output, oldest first.
     pub influences: Vec<Arc<Influence>>,
     /// The approval that the step required before it was corrected, retried as a compensation, or lost its approval. It
     /// applies if policy now requires none.
     pub kept_approval: Option<ApprovalRule>,
-    /// True if an amount in the plan may have changed since the step's verdict.
+    /// Whether an amount in the plan may have changed since the step's verdict.
     pub needs_verdict: bool,
-    /// The effects that it completed before it was reopened.
+    /// The effects that the step completed before it was reopened.
     pub earlier_effects: Vec<EarlierEffect>,
-    /// The outputs of all steps when this one was last reopened after completing. Its compensation reads them
-    /// until it completes again, or may have.
+    /// The outputs of all steps when this one was last reopened after completing. Its compensation reads them until
+    /// the step completes again or has an unknown outcome.
     pub earlier_outputs: Option<Arc<BTreeMap<StepId, Arc<Value>>>>,
-    /// How often an operator had it repeated although it may have taken effect.
+    /// The number of times that an operator repeated the step despite an unknown outcome.
     pub unknown_effects: u32,
-    /// The number of its attempts when that was first requested.
+    /// The attempt count when such a repetition was first requested.
     pub repeated_after: Option<u32>,
-    /// The time at which it last completed.
+    /// The time at which the step last completed.
     pub completed_at: Option<Timestamp>,
-    /// True if an approver rejected this compensation step.
+    /// Whether an approver rejected this compensation step.
     pub is_rejected: bool,
-    /// How often it was done again after it had been over. Each time it has a key of its own.
+    /// The number of times that the step was reopened after finishing. Each generation has its own idempotency key.
     pub generation: u32,
-    /// The last attempt before that. No result of it counts any more.
+    /// The last attempt before the step was reopened. Results of attempts up to this one are ignored.
     pub reopened_after: u32,
-    /// The number of the last attempt, over all runs.
+    /// The number of the last attempt, across all runs.
     pub attempts: u32,
-    /// Attempts of this run that count as tries: takeovers do not.
+    /// The attempts in this run that count toward the retry limit. Takeovers do not count.
     pub tries: u32,
-    /// The answer to the last proposal, if there was one.
+    /// The verdict on the last proposal, if any.
     pub judgement: Option<Judgement>,
     pub reservations: Reservations,
-    /// The last block of the step, either open or passed by enough votes.
+    /// The step's last block, which is either open or approved.
     pub block: Option<Block>,
-    /// Number of times that the step was blocked, over all runs.
+    /// The number of times that the step was blocked, across all runs.
     pub blocks: u32,
-    /// The hashes of the completion tokens of its attempts, over all runs.
+    /// The completion token hash of each attempt, across all runs.
     pub tokens: BTreeMap<u32, Digest>,
-    /// The report from outside. It may come before or after the end of its attempt.
+    /// The external report, which may arrive before or after its attempt finishes.
     pub report: Option<Arc<StepReported>>,
-    /// Attempts whose effect may have happened. An attempt stays here until one attempt succeeds or
-    /// its own outcome is reported. A later failure of another attempt settles nothing.
+    /// Attempts with an unknown outcome. An attempt stays here until any attempt succeeds or its own outcome is
+    /// reported. A later failure of another attempt does not resolve it.
     pub doubts: BTreeMap<u32, Doubt>,
-    /// The last failed attempt, as long as the step is not done.
+    /// The last failed attempt, until the step completes.
     pub failure: Option<Arc<StepFailed>>,
-    /// The time since which calls have reached no worker, or no tool.
+    /// The time since which calls have failed to reach a worker or tool.
     pub awaits_worker_since: Option<Timestamp>,
-    /// The hold that kept the step from going on when the executor last looked.
+    /// The hold that blocked the step at the executor's last check.
     pub held: Option<Arc<Hold>>,
     /// The last resolution of the step.
     pub resolved: Option<Arc<StepResolved>>,
-    /// Set if that resolution came during a rollback.
+    /// Set if that resolution was recorded during a rollback.
     pub resolved_during: Option<Rollback>,
 }
 
@@ -107,7 +105,7 @@ pub struct Step {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rollback {
     Current,
-    /// The plan has resumed since.
+    /// The plan has since resumed.
     Abandoned,
 }
 
@@ -115,26 +113,26 @@ pub enum Rollback {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Doubt {
     pub since: Timestamp,
-    /// The code that the attempt ended with.
+    /// The attempt's error code.
     pub code: String,
-    /// True if the compensation of other steps requires approval because of it. False under older rules.
+    /// Whether this attempt makes the compensation of other steps require approval. False under older rules.
     pub delays_compensation: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum StepState {
     Pending,
-    /// A second verdict is awaited.
+    /// The step is waiting for a new verdict.
     Proposed {
         /// The version of the proposal event.
         version: u64,
         inputs: Arc<Value>,
-        /// The memory that the inputs take, in bytes.
+        /// The memory used by the inputs, in bytes.
         weight: usize,
         inputs_digest: Digest,
     },
     Started(Attempt),
-    /// Accepted by the worker, to be completed from outside.
+    /// Accepted by the worker for asynchronous completion.
     Accepted {
         attempt: u32,
         expires_at: Timestamp,
@@ -144,9 +142,9 @@ pub enum StepState {
     },
     Completed {
         output: Arc<Value>,
-        /// The memory that the result takes, in bytes. Every decision needs it, so it is measured only once.
+        /// The memory used by the result, in bytes. Cached because every decision needs it.
         weight: usize,
-        /// The number of deviations from the output schema.
+        /// The number of output schema violations.
         deviations: usize,
     },
     Failed {
@@ -160,13 +158,13 @@ pub enum StepState {
     },
 }
 
-/// An attempt whose end is not stored yet.
+/// An attempt whose result is not stored yet.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Attempt {
     pub number: u32,
     pub owner: Incarnation,
-    /// The wake-up that led to the attempt. A process that is given the same wake-up again may take
-    /// the attempt over.
+    /// The trigger that led to the attempt. A process that receives a redelivery of that trigger may take over the
+    /// attempt.
     pub wake: Option<EventId>,
     pub started_at: Timestamp,
     pub timeout_at: Timestamp,
@@ -174,11 +172,11 @@ pub struct Attempt {
     pub token_hash: Digest,
 }
 
-/// A second verdict, for these inputs under this policy.
+/// A step-level verdict, for specific inputs under a specific policy.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Judgement {
     pub event: Arc<StepJudged>,
-    /// The instant from which the step is judged again before it starts. Absent if the verdict lasts.
+    /// The time from which the step must be re-evaluated before it starts. `None` if the verdict does not expire.
     pub until: Option<Timestamp>,
 }
 
@@ -192,21 +190,22 @@ pub struct Block {
 }
 
 impl Block {
-    /// Returns whether enough people have approved.
+    /// Returns whether the quorum has been reached.
     pub fn is_passed(&self) -> bool {
         u32::try_from(self.votes.len()).unwrap_or(u32::MAX) >= self.opened.approval.quorum
     }
 }
 
 impl Step {
-    /// The number of tries after an attempt failed with this code. An attempt that was never sent
-    /// is not a try.
+    /// Returns the number of tries after an attempt failed with this code. An attempt that was never sent does not
+    /// count.
     pub(super) fn tries_after(&self, code: &str, unsent: bool) -> u32 {
         self.tries
             .saturating_sub(u32::from(is_unsent(code, unsent)))
     }
 
-    /// Releases the step's share of budgets if it had no effect. Its verdict then no longer allows it to start.
+    /// Releases the step's budget reservation if the step had no effect. Its verdict then no longer allows it to
+    /// start.
     pub(super) fn release_unused_budgets(&mut self) {
         let has_effect = self.output().is_some() || self.report.is_some();
         if !has_effect
@@ -217,13 +216,13 @@ impl Step {
         }
     }
 
-    /// Returns whether the step has one effect, with the inputs of the plan.
+    /// Returns whether the step has exactly one effect, with the planned inputs.
     pub fn runs_as_planned(&self) -> bool {
         let is_repeated = self.generation > 0 || self.unknown_effects > 0;
         !is_repeated && self.corrected.is_none() && !matches!(self.state, StepState::Skipped { .. })
     }
 
-    /// The output, if the step is completed.
+    /// Returns the output if the step has completed.
     pub fn output(&self) -> Option<&Value> {
         match &self.state {
             StepState::Completed { output, .. } => Some(output),
@@ -237,7 +236,7 @@ impl Step {
         }
     }
 
-    /// The result for other steps, once this one is over.
+    /// Returns the result as seen by other steps, once this step has finished.
     pub fn given(&self) -> Option<Given<'_>> {
         match &self.state {
             StepState::Skipped { .. } => Some(Given::Nothing),
@@ -288,7 +287,7 @@ impl Step {
         }
     }
 
-    /// The attempt that a process is at work on.
+    /// Returns the attempt that a process is currently running.
     pub fn attempt(&self) -> Option<&Attempt> {
         match &self.state {
             StepState::Started(attempt) => Some(attempt),
@@ -302,13 +301,13 @@ impl Step {
         }
     }
 
-    /// The hold that the step waits for.
+    /// Returns the hold that blocks the step.
     pub fn awaited_hold(&self) -> Option<&Arc<Hold>> {
         let is_waiting = matches!(self.state, StepState::Pending | StepState::RetryWait { .. });
         self.held.as_ref().filter(|_| is_waiting)
     }
 
-    /// Returns whether an effect may be under way.
+    /// Returns whether an effect may be in progress.
     pub fn in_flight(&self) -> bool {
         matches!(
             self.state,
@@ -316,8 +315,8 @@ impl Step {
         )
     }
 
-    /// Returns whether the success of an attempt counts in this state. It also counts between two
-    /// attempts and after the last one, because the effect has happened.
+    /// Returns whether a successful attempt is accepted in this state. It is also accepted between attempts and
+    /// after the last one, because the effect has happened.
     pub fn may_succeed(&self) -> bool {
         match self.state {
             StepState::Started(_)
@@ -330,8 +329,8 @@ impl Step {
         }
     }
 
-    /// Returns whether a report that `attempt` was not done counts in this state. It counts for the
-    /// attempt under way, and after the last attempt if the outcome of `attempt` is unknown.
+    /// Returns whether a failure report for `attempt` is accepted in this state. It is accepted for the current
+    /// attempt, and after the last attempt if the outcome of `attempt` is unknown.
     pub fn may_fail(&self, attempt: u32) -> bool {
         match self.state {
             StepState::Started(_) | StepState::Accepted { .. } => attempt == self.attempts,
@@ -344,8 +343,8 @@ impl Step {
         }
     }
 
-    /// The report that decides the end of the step: a success of any attempt, or a failure of the
-    /// attempt under way.
+    /// Returns the report that determines the step's result: a success of any attempt, or a failure of the current
+    /// attempt.
     pub fn last_report(&self) -> Option<&StepReported> {
         self.report.as_deref().filter(|report| {
             let is_success = report.outcome == ReportedOutcome::Completed;
@@ -353,21 +352,20 @@ impl Step {
         })
     }
 
-    /// Describes the attempts whose effect may have happened. Returns `None` if the outcome of
-    /// every attempt is known.
+    /// Describes the attempts with an unknown outcome. Returns `None` if there are none.
     pub fn in_doubt(&self) -> Option<String> {
         let (first, doubt) = self.doubts.first_key_value()?;
         let code = &doubt.code;
         let attempts = match self.doubts.len() {
-            1 => format!("attempt {first} ended with `{code}`"),
-            several => format!("{several} attempts ended so, the first with `{code}`"),
+            1 => format!("attempt {first} failed with `{code}`"),
+            several => format!("{several} attempts failed, the first with `{code}`"),
         };
         Some(format!(
-            "may have been done already: {attempts}, and nobody knows whether its effect happened"
+            "may already have taken effect: {attempts}, and the outcome is unknown"
         ))
     }
 
-    /// Like [`Self::in_doubt`], but distinguishes a tool's error from a missing response. It is never stored.
+    /// Like [`Self::in_doubt`], but distinguishes a tool's error from a missing response. The text is never stored.
     pub fn unknown_outcome(&self) -> Option<String> {
         let is_tool_error =
             |it: &Arc<StepFailed>| it.native.is_some() && self.doubts.keys().eq([&it.attempt]);
@@ -391,8 +389,8 @@ impl Step {
         })
     }
 
-    /// Returns whether a person can say what became of the step, once its run has failed. Of a step
-    /// that was never begun there is nothing to say.
+    /// Returns whether an operator can resolve the step after its run has failed. A step that never started has
+    /// nothing to resolve.
     pub fn may_be_resolved(&self) -> bool {
         match self.state {
             StepState::Completed { .. } | StepState::Skipped { .. } => false,
@@ -405,22 +403,21 @@ impl Step {
         }
     }
 
-    /// What a person said of the step after this run had failed.
+    /// Returns the step's resolution for this run.
     pub fn resolved_after(&self, run: RunId) -> Option<&StepResolved> {
         self.resolved
             .as_deref()
             .filter(|resolved| resolved.run_id == run)
     }
 
-    /// Returns whether a person wants the step done again after this run, although it may have been
-    /// done.
+    /// Returns whether an operator resolved the step to be repeated after this run, despite its unknown outcome.
     pub fn is_to_repeat(&self, run: RunId) -> bool {
         self.resolved_after(run)
             .is_some_and(|resolved| resolved.resolution == Resolution::Retry)
     }
 
-    /// The earlier report that counts instead of a new one about `attempt`. After the last attempt,
-    /// each attempt may be reported once, until one is reported as done.
+    /// Returns the existing report that takes precedence over a new one for `attempt`. After the last attempt, each
+    /// attempt may be reported once, until one is reported as completed.
     pub fn earlier_report(&self, attempt: u32) -> Option<&StepReported> {
         if matches!(self.state, StepState::Failed { .. }) {
             self.report.as_deref().filter(|report| {
@@ -431,7 +428,7 @@ impl Step {
         }
     }
 
-    /// The block that waits for votes, if there is one.
+    /// Returns the block that is awaiting votes, if any.
     pub fn open_block(&self) -> Option<&Block> {
         self.block
             .as_ref()
@@ -444,10 +441,10 @@ pub(super) fn is_unsent(code: &str, unsent: bool) -> bool {
     unsent || code == FACTS_CHANGED
 }
 
-/// The key under which the effect of a step happens at most once: the same for every attempt,
-/// never the same for two executions of one plan, nor after a person had the step done again.
+/// Derives the key under which a step's effect happens at most once. It is the same for every attempt, but differs
+/// between executions of a plan and changes when the step is reopened.
 pub fn idempotency_key(execution: ExecutionId, step: &StepId, generation: u32) -> Digest {
-    // Each item of a list is a step of its own, so the index of an item stays zero.
+    // Each list item is a separate step, so the item index is always zero.
     let zero = 0_u32.to_be_bytes();
     Digest::of_parts([
         execution.to_string().as_bytes(),

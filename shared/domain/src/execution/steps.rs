@@ -1,8 +1,8 @@
-//! One step of a run: when it may start, which events it waits for, and when it stops the run.
+//! Decisions for one step of a run: when it may start, which events it waits for, and when it stops the run.
 //!
-//! * [`permission`]: whether policy and people let the step start
-//! * [`skipping`]: whether the step is left out
-//! * [`warnings`]: what its approvers are warned of
+//! * [`permission`]: whether policy and approvers allow the step to start
+//! * [`skipping`]: whether the step is skipped
+//! * [`warnings`]: the warnings shown to its approvers
 
 use std::sync::Arc;
 
@@ -50,17 +50,16 @@ use permission::Permission;
 pub(super) use skipping::missed;
 use skipping::{needless, skipped};
 
-/// The next move of a step.
+/// The next transition of a step.
 pub(super) enum Next {
     Idle,
     /// The step is started, taken over, proposed or blocked.
     GoesOn(Event),
-    /// The step could go on, and waits until the hold is lifted.
+    /// The step is ready but must wait until the hold is lifted.
     Held(Arc<Hold>),
     /// The attempt failed.
     Failed(Event),
-    /// The step is over without an effect of its own: the time of a wait has passed, a success was
-    /// reported, or the step is skipped.
+    /// The step finishes without a new call: its wait has elapsed, a success was reported, or it is skipped.
     Over(Event),
     Stop(Reason),
 }
@@ -85,10 +84,9 @@ pub(super) fn next(
         StepState::Started(attempt) => under_way(known, run, step, attempt, context),
         StepState::RetryWait { at } if context.now < *at => Next::Idle,
         StepState::Pending | StepState::RetryWait { .. } => match state.open_block() {
-            // Approvals expire even while the run is paused, because people may still vote during a
-            // pause.
+            // Approval requests expire even while the run is paused, because voting remains open during a pause.
             Some(block) => expired(step, block, context).map_or(Next::Idle, Next::Stop),
-            // The decision to stop lifts a pause, and whoever undoes a step waits for nothing else.
+            // Stopping overrides a pause, and a compensation step has no other dependencies to wait for.
             None if step.undoes.is_some() => to_start(known, run, step, state, context),
             None if run.paused || !ready(run, step) => Next::Idle,
             None => match needless(known.rules, run, step) {
@@ -101,7 +99,7 @@ pub(super) fn next(
             attempt,
             expires_at,
         } if context.now >= *expires_at => timed_out(known, run, step, state, *attempt, context),
-        // The verifier has the next move, the step is completed from outside, or it has ended.
+        // The verifier acts next, the step completes asynchronously, or it has finished.
         StepState::Proposed { .. }
         | StepState::Accepted { .. }
         | StepState::Completed { .. }
@@ -110,8 +108,7 @@ pub(super) fn next(
     }
 }
 
-/// Returns the end that was reported from outside. Any process that learns of the report may store
-/// this end.
+/// Returns the event for an externally reported result. Any process that sees the report may store this event.
 pub(super) fn reported_end(
     known: &Known,
     run: &Run,
@@ -122,8 +119,8 @@ pub(super) fn reported_end(
     let report = state.last_report()?;
     let skill = context.catalogue.skill(&known.workspace, &step.uses);
     let outcome = Outcome::of_report(known.rules, report, skill, step);
-    // A reported success with an invalid output is a failure. It ends whichever attempt is under
-    // way, because the report has been accepted.
+    // A reported success with an invalid output is a failure. It finishes the current attempt, because the report
+    // has already been accepted.
     let is_none = matches!(outcome, Outcome::Failed(_));
     let attempt = if is_none {
         state.attempts
@@ -148,7 +145,7 @@ fn timed_out(
     ))
 }
 
-/// Returns whether all steps that come before this one are completed or skipped.
+/// Returns whether all dependencies of this step are completed or skipped.
 pub(super) fn ready(run: &Run, step: &PlanStep) -> bool {
     step.needs.iter().chain(&step.after).all(|id| {
         run.steps.get(id).is_some_and(|need| {
@@ -162,13 +159,13 @@ pub(super) fn ready(run: &Run, step: &PlanStep) -> bool {
 
 fn expired(step: &PlanStep, block: &Block, context: &Context<'_>) -> Option<Reason> {
     (context.now >= block.opened.expires_at).then(|| {
-        let message = format!("nobody approved step `{}` in time", step.id);
+        let message = format!("step `{}` was not approved in time", step.id);
         Reason::of_step(FailureCode::ApprovalExpired, &step.id, message)
     })
 }
 
-/// Returns the next move of a step that only holds and policy can still keep from starting. Policy
-/// is not asked while a block is open, because its answer may change until the votes are there.
+/// Returns the next transition of a step that only holds and policy can still prevent from starting. Policy is not
+/// evaluated while a block is open, because its verdict may change before the votes arrive.
 fn to_start(
     known: &Known,
     run: &Run,
@@ -188,7 +185,7 @@ fn to_start(
                 FailureCode::StepFailed,
                 &step.id,
                 format!(
-                    "the inputs of step `{}` cannot be bound: {}",
+                    "cannot resolve the inputs of step `{}`: {}",
                     step.id,
                     message.join("; ")
                 ),
@@ -201,13 +198,13 @@ fn to_start(
         skill_enabled: Some(skill.is_some_and(|skill| skill.enabled)),
     };
     let Some(skill) = skill.filter(|skill| skill.enabled) else {
-        let message = format!("skill `{}` is not available any more", step.uses);
+        let message = format!("skill `{}` is no longer available", step.uses);
         return Next::Stop(Reason {
             read: Some(read),
             ..Reason::of_step(FailureCode::SkillUnavailable, &step.id, message)
         });
     };
-    // Inputs that a person gave were checked when they came.
+    // Corrected inputs were validated when they were submitted.
     if let Some(reason) = misfit(step, skill, &inputs).filter(|_| state.corrected.is_none()) {
         let read = Some(read);
         return Next::Stop(Reason { read, ..reason });
@@ -268,10 +265,10 @@ fn to_start(
     Next::GoesOn(event)
 }
 
-/// Returns why the inputs do not fit the action, now that all of them are known.
+/// Validates the fully resolved inputs against the action's schema, and returns a stop reason if they are invalid.
 fn misfit(step: &PlanStep, skill: &InstalledSkill, inputs: &Value) -> Option<Reason> {
     if !step.has_bindings() {
-        // The compiler has checked inputs without bindings.
+        // The compiler has already validated inputs without bindings.
         return None;
     }
     let action = skill.metadata.actions.get(&step.action)?;
@@ -290,7 +287,7 @@ fn misfit(step: &PlanStep, skill: &InstalledSkill, inputs: &Value) -> Option<Rea
             .join("; "),
         Err(error) => error.to_string(),
     };
-    let message = format!("the inputs of step `{}` do not fit: {faults}", step.id);
+    let message = format!("the inputs of step `{}` are invalid: {faults}", step.id);
     Some(Reason::of_step(FailureCode::StepFailed, &step.id, message))
 }
 
@@ -329,7 +326,7 @@ fn started(
     .into()
 }
 
-/// Returns how a step's skill runs, if the skill is known.
+/// Returns the entry point of a step's skill, if the skill is known.
 fn entry_point<'a>(
     known: &Known,
     step: &PlanStep,
@@ -339,7 +336,7 @@ fn entry_point<'a>(
     Some(&skill.entry_point)
 }
 
-/// Returns when a `core.wait` that was started is over, or when a `core.signal` gives up.
+/// Returns when a started `core.wait` completes, or when a `core.signal` times out.
 pub fn wait_over(known: &Known, step: &PlanStep, attempt: &Attempt) -> contracts::time::Timestamp {
     let inputs = known.effective_of(step).inputs().ok();
     let ms = if awaits_signal(step) {
@@ -350,8 +347,8 @@ pub fn wait_over(known: &Known, step: &PlanStep, attempt: &Attempt) -> contracts
     attempt.started_at.plus_ms(ms.unwrap_or(0))
 }
 
-/// Returns whether a step ends without anybody's work. No process owns such a step, and none takes it
-/// over. The keys of these skills are reserved.
+/// Returns whether a step only waits. No process owns such a step or takes it over. The keys of these skills are
+/// reserved.
 pub fn ends_by_itself(step: &PlanStep) -> bool {
     step.uses.key.as_str() == "core.wait" || awaits_signal(step)
 }
@@ -360,7 +357,7 @@ pub fn awaits_signal(step: &PlanStep) -> bool {
     step.uses.key.as_str() == "core.signal"
 }
 
-/// Returns the end of a step that nobody works on: its time has passed, or its message has come.
+/// Finishes a waiting step once its time has elapsed or its signal has arrived.
 fn ended_by_itself(
     known: &Known,
     run: &Run,
@@ -402,7 +399,7 @@ fn ended_by_itself(
     )
 }
 
-/// The message that a step waits for, if it has come.
+/// Returns the signal that a step is waiting for, if it has arrived.
 fn awaited<'a>(known: &'a Known, step: &PlanStep) -> Option<&'a ExecutionSignalled> {
     let name = known.effective_of(step).signal_name()?;
     known.signals.get(&name).map(AsRef::as_ref)
@@ -424,7 +421,7 @@ fn under_way(
         return ended_by_itself(known, run, step, attempt, context);
     }
     if !left_behind(&step.id, attempt, context) {
-        // The owner of the attempt stores its end.
+        // The attempt's owner stores its result.
         return Next::Idle;
     }
     let Some(state) = run.steps.get(&step.id) else {
@@ -434,7 +431,7 @@ fn under_way(
         return timed_out(known, run, step, state, attempt.number, context);
     }
     if run.asks_before_repeat(step, known.rules) {
-        // The lost call may have had its effect, and only a person may allow another call.
+        // The lost call may have taken effect, so another call requires confirmation.
         let (failure, now) = (Failure::call_lost(), context.now);
         let number = attempt.number;
         return Next::Failed(ending::failed(
@@ -444,8 +441,8 @@ fn under_way(
     Next::GoesOn(taken_over(known, run, step, attempt, context))
 }
 
-/// Returns whether an attempt was left behind. Another process left it under a wake-up that has now
-/// come to this one, or let its time pass, or this process lost track of its own attempt.
+/// Returns whether an attempt was abandoned: its trigger was redelivered to this process, its owner let it time
+/// out, or this process lost track of its own attempt.
 fn left_behind(step: &StepId, attempt: &Attempt, context: &Context<'_>) -> bool {
     if attempt.owner == context.owner {
         return !(context.under_way)(step, attempt.number);
@@ -453,12 +450,12 @@ fn left_behind(step: &StepId, attempt: &Attempt, context: &Context<'_>) -> bool 
     let given_here = attempt
         .wake
         .is_some_and(|wake| context.fresh.contains(&wake));
-    // The clock of this process may be ahead, so the broker's timer must have fired too.
+    // This process's clock may be ahead, so the broker's timer must also have fired.
     given_here || (context.now >= attempt.timeout_at && (context.overdue)(step, attempt.number))
 }
 
-/// Takes over an attempt: this process repeats the effect under the same key. That is not a retry.
-/// Permission is not asked for again, because the effect may have happened.
+/// Takes over an attempt: this process repeats the call under the same key. This does not count as a retry.
+/// Permission is not checked again, because the effect may already have happened.
 fn taken_over(
     known: &Known,
     run: &Run,
@@ -491,7 +488,7 @@ fn taken_over(
     .into()
 }
 
-/// Returns the end of an effect that nobody else ends while the run stops.
+/// Finishes an attempt that no other process will finish while the run is stopping.
 pub(super) fn stopped(
     known: &Known,
     run: &Run,
@@ -544,7 +541,7 @@ pub(super) fn stopped(
     }
 }
 
-/// The end of an attempt that is not tried again because the run stops.
+/// Returns the failure event for an attempt that is not retried because the run is stopping.
 fn abandoned(
     known: &Known,
     run: &Run,

@@ -1,7 +1,7 @@
-//! Decides whether a step may start, from the current policy and the votes of people.
+//! Decides whether a step may start, based on the current policy and the approvers' votes.
 //!
-//! A verdict that depends on the time or on a limit over time says nothing later. It lets a step start only
-//! if nothing else is awaited when it is given, and soon after it. Otherwise policy is asked again.
+//! A verdict that depends on the time or on a budget goes stale. It allows a step to start only shortly after it is
+//! given, and only if no approval was pending then. Otherwise policy is evaluated again.
 
 use contracts::{
     canonical::Digest,
@@ -19,7 +19,7 @@ use crate::execution::{
 };
 
 pub(super) enum Permission {
-    /// A verdict must be asked for first.
+    /// A verdict must be requested first.
     Asked(ProposalReason),
     Given,
     ByPeople {
@@ -29,7 +29,7 @@ pub(super) enum Permission {
     Refused(String),
 }
 
-/// What a verdict must be based on to still apply.
+/// The context that a verdict must match to remain valid.
 #[derive(Clone, Copy)]
 pub(super) struct Basis {
     pub policy_version: Option<Digest>,
@@ -39,7 +39,7 @@ pub(super) struct Basis {
     pub needs_approvers: bool,
 }
 
-/// Who lets a step start.
+/// Who authorizes a step to start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leave {
     /// Policy alone.
@@ -48,7 +48,7 @@ pub enum Leave {
 }
 
 impl Run {
-    /// Describes why `step` requires approval, whatever policy decides.
+    /// Describes why `step` requires approval regardless of policy.
     pub(super) fn approval_cause(&self, step: &PlanStep) -> Option<String> {
         let outdated = self.steps.get(&step.id).and_then(|state| {
             let (source, by) = (state.correction_outdated_by.as_ref()?, &state.corrected.as_ref()?.by);
@@ -61,13 +61,13 @@ impl Run {
         causes.reduce(|one, other| format!("{one}; {other}"))
     }
 
-    /// Returns whether the verdict on `step` must name approvers because of [`Self::approval_cause`].
+    /// Returns whether the verdict on `step` must specify approvers because of [`Self::approval_cause`].
     pub(in crate::execution) fn needs_approvers(&self, step: &PlanStep, rules: Rules) -> bool {
         rules.finish_rollbacks() && self.approval_cause(step).is_some()
     }
 }
 
-/// Returns the permission for a step with these inputs, under the policy that is active now.
+/// Returns the permission for a step with these inputs, under the currently active policy.
 pub(super) fn of(
     run: &Run,
     step: &PlanStep,
@@ -77,7 +77,7 @@ pub(super) fn of(
     now: Timestamp,
 ) -> Permission {
     let Some(verdict) = run.verdict(&step.id) else {
-        return Permission::Refused("there is no verdict on it".to_owned());
+        return Permission::Refused("the step has no verdict".to_owned());
     };
     if let Some(reason) = question(run, step, state, inputs_digest, basis) {
         return Permission::Asked(reason);
@@ -98,8 +98,7 @@ pub(super) fn of(
     }
 }
 
-/// Returns who lets the step start under this verdict, or `None` if people have yet to agree or nobody may
-/// let it.
+/// Returns who authorizes the step under this verdict, or `None` if it still needs approval or is denied.
 pub(in crate::execution) fn leave(
     run: &Run,
     step: &PlanStep,
@@ -127,7 +126,7 @@ pub(in crate::execution) fn leave(
     }
 }
 
-/// Returns whether people approve the step before it runs.
+/// Returns whether the step requires approval before it runs.
 pub(in crate::execution) fn asks_people(run: &Run, step: &StepId) -> bool {
     run.steps
         .get(step)
@@ -137,12 +136,12 @@ pub(in crate::execution) fn asks_people(run: &Run, step: &StepId) -> bool {
             .is_none_or(|verdict| by_people(run, verdict) || verdict.verdict != Verdict::Autonomous)
 }
 
-/// High risk never runs without a human, whatever a policy says.
+/// Returns whether the mode or risk tier forces approval. High-risk steps always require it, regardless of policy.
 fn by_people(run: &Run, verdict: &StepVerdict) -> bool {
     run.mode == Mode::Assist || verdict.tier >= RiskTier::High
 }
 
-/// Returns why the step needs a new verdict before it can go on, if it needs one.
+/// Returns why the step needs a new verdict before it can continue, if it does.
 fn question(
     run: &Run,
     step: &PlanStep,
@@ -177,9 +176,9 @@ fn question(
     }
 }
 
-/// The approval that policy requires. If it requires none, as in `mode: assist`, one approver is enough: one of
-/// those that the step required earlier, or else anyone with the grant, within a day. At high risk, a vote must
-/// name the plan.
+/// Returns the approval rule for a step. If policy specifies none, as in `mode: assist`, one approval is enough:
+/// from one of the step's earlier approvers, or otherwise from anyone with the grant, within a day. At high risk, a
+/// vote must include the plan hash.
 fn approval(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
     if let Some(rule) = &verdict.approval {
         return rule.clone();
@@ -202,7 +201,7 @@ fn approval(state: &Step, verdict: &StepVerdict) -> ApprovalRule {
     }
 }
 
-/// Returns whether an earlier block, with its votes, still answers the question.
+/// Returns whether an earlier approval is still valid for this rule, tier, inputs and plan.
 fn stands(
     block: &Block,
     rule: &ApprovalRule,
@@ -237,10 +236,10 @@ fn block_reason(run: &Run, step: &PlanStep, state: &Step, verdict: &StepVerdict)
         return format!("{}{note}", verdict.reasons.join("; "));
     }
     if run.doubt_about_undone(step).is_some() {
-        "an approver decides whether to compensate".to_owned()
+        "an approver must decide whether to compensate".to_owned()
     } else if state.correction_outdated_by.is_some() {
-        "an approver decides whether they still apply".to_owned()
+        "an approver must decide whether the inputs still apply".to_owned()
     } else {
-        "a human approves every step in this mode".to_owned()
+        "every step requires approval in this mode".to_owned()
     }
 }

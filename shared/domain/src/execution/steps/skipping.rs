@@ -1,4 +1,4 @@
-//! Decides whether a step is left out: its condition is false, or a step that it needs was skipped.
+//! Decides whether a step is skipped: its condition is false, or a step that it needs was skipped.
 
 use contracts::{
     event::Event,
@@ -20,17 +20,17 @@ use crate::{
     },
 };
 
-/// Returns the first step that this one needs and that was skipped.
+/// Returns the first step in `needs` that was skipped.
 pub(in crate::execution) fn missed<'a>(run: &Run, step: &'a PlanStep) -> Option<&'a StepId> {
     let is_skipped = |id: &&StepId| run.given(id) == Some(Given::Nothing);
     step.needs.iter().find(is_skipped)
 }
 
-/// Returns why a ready step is skipped, if it is. A condition that cannot be decided stops the run:
-/// it is neither true nor false.
+/// Returns the reason for skipping a ready step, if any. A condition that fails to evaluate is neither true nor
+/// false, and stops the run.
 pub(super) fn needless(rules: Rules, run: &Run, step: &PlanStep) -> Result<Option<String>, Reason> {
     if let Some(missed) = missed(run, step) {
-        let reason = format!("step `{missed}`, which it needs, was skipped");
+        let reason = format!("required step `{missed}` was skipped");
         return Ok(Some(reason));
     }
     let Some(when) = &step.when else {
@@ -41,7 +41,7 @@ pub(super) fn needless(rules: Rules, run: &Run, step: &PlanStep) -> Result<Optio
         Ok(false) => Ok(Some(format!("its condition is false: {}", when.cel))),
         Err(why) => {
             let message = format!(
-                "the condition of step `{}` cannot be decided: {why}: {}",
+                "cannot evaluate the condition of step `{}`: {why}: {}",
                 step.id, when.cel
             );
             Err(Reason::of_step(FailureCode::StepFailed, &step.id, message))

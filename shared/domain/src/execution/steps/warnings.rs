@@ -1,4 +1,4 @@
-//! What approvers must know about a step before they read the reasons of its policy.
+//! Warnings shown to approvers before the policy's reasons.
 
 use contracts::{
     facts::{ApprovalRule, Eligible},
@@ -16,11 +16,11 @@ use crate::{
     schema::misspelt,
 };
 
-/// The most misspelt inputs that are reported.
+/// Maximum number of misspelled inputs reported.
 const MISSPELT_MAX: usize = 3;
 
-/// Returns `reason`, preceded by unknown outcomes and repeated effects, by inputs that the tool may ignore, and by a quorum that
-/// cannot be reached.
+/// Returns `reason`, prefixed with warnings about unknown outcomes, repeated effects, inputs that the tool may
+/// ignore and an unreachable quorum.
 pub(super) fn before(
     reason: String,
     run: &Run,
@@ -52,7 +52,8 @@ pub(super) fn before(
     warnings.chain([reason]).collect::<Vec<_>>().join("; ")
 }
 
-/// Reports the steps that a correction of `step` may change too, because policy may let them run without approval.
+/// Reports the downstream steps that a correction of `step` may also change, because policy may let them run
+/// without approval.
 fn dependants(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
     step.state?.corrected.as_ref()?;
     let plan = &run.judged.compiled.plan;
@@ -64,11 +65,11 @@ fn dependants(run: &Run, step: EffectiveStep<'_>) -> Option<String> {
         more => format!(" and {}", count(more as u64, "other step")),
     };
     Some(format!(
-        "through this step's output, the correction also affects step `{first}`{others}"
+        "the correction also affects step `{first}`{others} through this step's output"
     ))
 }
 
-/// Reports a rule that names too few approvers besides the authors of the inputs.
+/// Reports a rule that has too few eligible approvers once the authors of the inputs are excluded.
 fn too_few_approvers(step: EffectiveStep<'_>, rule: &ApprovalRule) -> Option<String> {
     let authors = step.author_names();
     if authors.is_empty() || rule.edit_and_approve {
@@ -87,8 +88,8 @@ fn too_few_approvers(step: EffectiveStep<'_>, rule: &ApprovalRule) -> Option<Str
     }
     (left < rule.quorum).then(|| {
         format!(
-            "the quorum of {} cannot be reached, because approvers changed the inputs: reject the step and request \
-             it with the right inputs",
+            "the quorum of {} cannot be reached because approvers changed the inputs: reject the step and \
+             resubmit it with the correct inputs",
             rule.quorum
         )
     })
