@@ -1,4 +1,4 @@
-//! Plans, and the states of an execution.
+//! Plans and execution statuses.
 
 use std::fmt;
 
@@ -11,11 +11,11 @@ use crate::{
     ids::{ActionName, ExecutionId, Pin, PlanId, StepId, uuid_v5},
 };
 
-/// A compiled plan. Its canonical JSON is what is hashed, judged, approved and run.
+/// A compiled plan. Its canonical JSON is what is hashed, evaluated, approved and executed.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Plan {
-    /// Sorted by id.
+    /// The steps, sorted by ID.
     pub steps: Vec<PlanStep>,
 }
 
@@ -25,54 +25,54 @@ pub struct PlanStep {
     pub id: StepId,
     pub uses: Pin,
     pub action: ActionName,
-    /// The steps that must be completed before, sorted; those that its inputs and its condition
-    /// read are among them. If one of them is skipped, so is this one.
+    /// The steps that must complete before this one starts, sorted. Includes the steps that its inputs and
+    /// condition reference. If any of them is skipped, this step is skipped too.
     pub needs: Vec<StepId>,
-    /// The steps that must be over before, completed or skipped, sorted.
+    /// The steps that must either complete or be skipped before this one starts, sorted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<StepId>,
-    /// Without a condition the step runs in any case.
+    /// The step's condition. If omitted, the step runs unconditionally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<Condition>,
-    /// The step that this one undoes. It runs only if the run fails or is cancelled after that step
-    /// was done.
+    /// The step that this one compensates for. The compensation runs only if the run fails or is canceled after
+    /// that step was performed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undoes: Option<StepId>,
-    /// Inputs: parameters filled in, `$from`, `$text` and `$secret` still to be bound. Data that look
-    /// like these stand in a `$literal`.
+    /// The inputs, with parameters substituted. `$from`, `$text` and `$secret` are resolved later. Data that
+    /// resembles these expressions is wrapped in `$literal`.
     pub with: Value,
     pub retry: RetryPolicy,
     pub timeout_ms: u64,
-    /// Whether a person is asked before another attempt follows one that may have been done: its
-    /// worker is not known to remember keys, and to do it twice cannot be undone.
+    /// Whether an operator must confirm a retry after an attempt with an unknown outcome. This applies if the
+    /// worker is not known to deduplicate calls by idempotency key and a duplicate effect cannot be reversed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ask_before_repeat: bool,
 }
 
-/// A condition of a step: if it is false, the step is skipped.
+/// A step's condition. If it is false, the step is skipped.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// The condition in the Common Expression Language.
+    /// The condition in the Common Expression Language (CEL).
     pub cel: String,
-    /// The version of the evaluation that decides on it, now and in every replay.
+    /// The version of the evaluator used for this condition, both at run time and in every replay.
     pub engine: u32,
-    /// The parameters of the playbook that it reads.
+    /// The playbook parameters that the condition reads.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub params: Map<String, Value>,
-    /// The item of a list that the step is for, if the condition reads it.
+    /// The step's `forEach` item, if the condition reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub item: Option<Value>,
 }
 
-/// How often and how soon a step is tried again after a retryable failure.
+/// How often and how soon a step is retried after a retryable failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RetryPolicy {
-    /// All attempts together; 1 means no retry. Takeovers are not counted.
+    /// The maximum number of attempts, including the first. 1 disables retries. Takeovers are not counted.
     #[serde(default = "RetryPolicy::default_attempts")]
     pub max_attempts: u32,
-    /// Before the second attempt; doubles each time.
+    /// The delay before the second attempt, in milliseconds. It doubles after each attempt.
     #[serde(default = "RetryPolicy::default_backoff_ms")]
     pub backoff_ms: u64,
     #[serde(default = "RetryPolicy::default_backoff_ms_max")]
@@ -80,7 +80,7 @@ pub struct RetryPolicy {
 }
 
 impl RetryPolicy {
-    /// A single attempt, without a retry.
+    /// Returns a policy with a single attempt and no retries.
     pub fn once() -> Self {
         Self {
             max_attempts: 1,
@@ -112,7 +112,7 @@ impl Default for RetryPolicy {
 }
 
 impl Plan {
-    /// The `deterministicHash`: the same on every machine for the same plan.
+    /// Returns the `deterministicHash`, which is the same for a given plan on every machine.
     pub fn hash(&self) -> Result<Digest, NotCanonical> {
         Digest::of_json(self)
     }
@@ -124,13 +124,13 @@ impl Plan {
 }
 
 impl PlanStep {
-    /// True if an input comes from the output of another step, and is therefore known only later.
+    /// Returns whether an input depends on another step's output and is therefore known only at run time.
     pub fn has_bindings(&self) -> bool {
-        // A plan keeps a text as a template only if it takes outputs.
+        // A compiled plan contains a `$text` template only if the template references outputs.
         contains_key(&self.with, &["$from", "$text"])
     }
 
-    /// True if an input names a secret.
+    /// Returns whether an input references a secret.
     pub fn uses_secrets(&self) -> bool {
         contains_key(&self.with, &["$secret"])
     }
@@ -138,7 +138,7 @@ impl PlanStep {
 
 fn contains_key(value: &Value, keys: &[&str]) -> bool {
     match value {
-        // Its content is plain data.
+        // The content of a literal is plain data.
         Value::Object(members) if members.contains_key("$literal") => false,
         Value::Object(members) => {
             keys.iter().any(|key| members.contains_key(*key))
@@ -150,32 +150,32 @@ fn contains_key(value: &Value, keys: &[&str]) -> bool {
 }
 
 impl PlanId {
-    /// The id of an execution's plan with this hash.
+    /// Derives the plan ID from the execution ID and the plan's hash.
     pub fn derive(execution: ExecutionId, hash: &Digest) -> Self {
         Self::of(uuid_v5(&execution.uuid(), hash.bytes()))
     }
 }
 
-/// One fault of a draft: all of them are reported at once.
+/// A validation error in a draft. All errors are reported together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Finding {
-    /// JSON pointer into the draft.
+    /// A JSON pointer to the location in the draft.
     pub path: String,
-    /// Stable, such as `UNKNOWN_SKILL`.
+    /// A stable error code, such as `UNKNOWN_SKILL`.
     pub code: String,
-    /// What is wrong and what to do about it.
+    /// A description of the problem and how to fix it.
     pub message: String,
 }
 
-/// What policy says of a step or a plan, from the least to the most strict.
+/// The policy verdict on a step or plan. Values are ordered from least to most strict.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
     Autonomous,
-    /// A human approves first.
+    /// Human approval is required.
     Assist,
     Blocked,
 }
@@ -187,38 +187,38 @@ pub enum Verdict {
 pub enum RiskTier {
     Low,
     Medium,
-    /// Never autonomous, whatever a policy says.
+    /// High risk. The step never runs without approval, regardless of policy.
     High,
     Blocked,
 }
 
-/// How a run is driven.
+/// The execution mode of a run.
 #[derive(
     Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Mode {
-    /// As the verdicts say.
+    /// Steps run according to their verdicts.
     #[default]
     Autonomous,
-    /// A human approves every step.
+    /// Every step requires human approval.
     Assist,
-    /// Judged and recorded, nothing run.
+    /// The plan is evaluated and recorded, but no steps are run.
     Observe,
 }
 
-/// Who makes the next move after each stage.
+/// Who advances an execution from one stage to the next.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Start {
-    /// The control plane.
+    /// The control plane advances the execution automatically.
     #[default]
     Auto,
-    /// The caller.
+    /// The caller advances the execution.
     Manual,
 }
 
-/// How an execution stands.
+/// The status of an execution.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -230,19 +230,19 @@ pub enum Status {
     Compiled,
     Verified,
     Running,
-    /// Nothing can run before a human has voted.
+    /// No step can run until an approver votes.
     Blocked,
     Paused,
     Stopping,
     Completed,
     Failed,
     Rejected,
-    /// The history does not hold together; an incident says where.
+    /// The execution's history is inconsistent. An incident reports the details.
     Corrupt,
 }
 
 impl Status {
-    /// True if only a retry can follow.
+    /// Returns whether the execution has finished, so that only a retry can change its status.
     pub const fn is_terminal(self) -> bool {
         matches!(
             self,

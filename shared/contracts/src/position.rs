@@ -1,7 +1,7 @@
-//! Positions in the log, and the opaque token that callers hold.
+//! Positions in the log, and the opaque position token returned to callers.
 //!
-//! A position is a stream and a sequence in it. A token is a set of positions that is compared
-//! stream by stream, so that a reader never sees less than an earlier answer showed.
+//! A position is a stream and a sequence number in it. A token is a set of positions, compared stream by stream,
+//! which ensures that a reader never sees an older state than an earlier response showed.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -11,13 +11,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 /// A stream of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum StreamId {
-    /// `CONTROL_PLANE_00` and so on: executions and incidents, by shard.
+    /// A stream of executions and incidents, by shard: `CONTROL_PLANE_00` and so on.
     Log(u8),
     Catalogue,
 }
 
 impl StreamId {
-    /// The stream's name on the broker.
+    /// Returns the stream's name on the broker.
     pub fn name(self) -> String {
         match self {
             Self::Log(index) => format!("CONTROL_PLANE_{index:02}"),
@@ -25,7 +25,7 @@ impl StreamId {
         }
     }
 
-    /// The stream with this name. A given log need not have it.
+    /// Returns the stream with this name. It may not exist in a particular log.
     pub fn named(name: &str) -> Option<Self> {
         let streams = (0..crate::subject::SHARDS).map(Self::Log);
         let mut streams = streams.chain([Self::Catalogue]);
@@ -39,16 +39,16 @@ pub struct Position {
     pub sequence: u64,
 }
 
-/// The positions that a reader has seen or must see: at most one sequence per stream.
+/// The positions that a reader has seen or must see, with at most one sequence number per stream.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Positions(BTreeMap<StreamId, u64>);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not a position token: take it unchanged from an earlier answer")]
+#[error("invalid position token: copy it unchanged from an earlier response")]
 pub struct InvalidToken;
 
 impl Positions {
-    /// The position before the first event.
+    /// Returns the position before the first event.
     pub fn beginning() -> Self {
         Self::default()
     }
@@ -57,20 +57,20 @@ impl Positions {
         self.0.get(&stream).copied().unwrap_or(0)
     }
 
-    /// Moves forward to `position`; never backward.
+    /// Advances to `position`. Never moves backward.
     pub fn advance(&mut self, position: Position) {
         let reached = self.0.entry(position.stream).or_default();
         *reached = (*reached).max(position.sequence);
     }
 
-    /// Moves forward to all of `other`; never backward.
+    /// Advances to every position in `other`. Never moves backward.
     pub fn advance_to(&mut self, other: &Self) {
         for position in other.iter() {
             self.advance(position);
         }
     }
 
-    /// The position that many events earlier in each stream.
+    /// Returns the positions moved back by `events` in each stream.
     #[must_use]
     pub fn back(&self, events: u64) -> Self {
         let earlier = |position: Position| {
@@ -80,7 +80,7 @@ impl Positions {
         Self(self.iter().map(earlier).collect())
     }
 
-    /// True if everything up to `other` is included.
+    /// Returns whether these positions have reached `other` in every stream.
     pub fn covers(&self, other: &Self) -> bool {
         other
             .iter()
@@ -102,7 +102,7 @@ impl From<Position> for Positions {
     }
 }
 
-/// The text form: `v1` and, for each stream, its two digits (or `c`) and the sequence in
+/// Formats as `v1` followed, for each stream, by its two-digit index (or `c`) and the sequence number in
 /// hexadecimal: `v1.00-1f4.c-9`.
 impl fmt::Display for Positions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -167,6 +167,6 @@ impl JsonSchema for Positions {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": "string", "description": "opaque; compare by passing it back" })
+        json_schema!({ "type": "string", "description": "An opaque log position. Pass it back unchanged; do not parse or compare it." })
     }
 }

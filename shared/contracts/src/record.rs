@@ -1,4 +1,4 @@
-//! Events as they are written to the log and as they are read back.
+//! Writing events to the log and reading them back.
 
 use uuid::Uuid;
 
@@ -12,12 +12,12 @@ use crate::{
     time::Timestamp,
 };
 
-/// An event that was read from the log, decoded.
+/// A decoded event read from the log.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Recorded {
     pub subject: Subject,
     pub attributes: Attributes,
-    /// `eventHash` of the stored bytes.
+    /// The `eventHash` of the stored bytes.
     pub hash: Digest,
     pub event: Event,
 }
@@ -30,28 +30,30 @@ pub struct Head {
     pub time: Timestamp,
 }
 
-/// The cause of an event: the wake-up that is being driven, and its trace.
+/// The cause of an event: the event or timer being processed, and its trace context.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Cause {
     pub id: Option<EventId>,
     pub traceparent: Option<String>,
-    /// Belongs to `traceparent`, and has no meaning without it.
+    /// The trace state. Meaningful only together with `traceparent`.
     pub tracestate: Option<String>,
 }
 
-/// A stored message that is not an event of the log.
+/// The reason a stored message cannot be decoded as an event.
 #[derive(Debug, thiserror::Error)]
 pub enum Undecodable {
-    #[error("its headers are not those of an event")]
+    #[error("invalid event headers")]
     Headers(#[from] InvalidHeaders),
-    #[error("its payload is not that of an event")]
+    #[error("invalid event payload")]
     Payload(#[from] CodecError),
-    #[error("its payload has another digest than `ce-dataref` says, {expected}")]
+    #[error("the payload does not match the digest {expected} in `ce-dataref`")]
     PayloadDiffers { expected: Digest },
-    /// Not a poison message: a newer binary wrote it.
-    #[error("it was written by rules {rules}, and this version knows {RULES}")]
+    /// The event was written by a newer binary. This is not a poison message.
+    #[error(
+        "the event was written with rules version {rules}, but this build supports up to version {RULES}"
+    )]
     Newer { rules: u32 },
-    #[error("`ce-type` says `{header}`, the subject `{subject}`")]
+    #[error("`ce-type` is `{header}`, but the subject specifies `{subject}`")]
     TypeDiffers { header: String, subject: String },
 }
 
@@ -61,7 +63,7 @@ impl Recorded {
         Self::of_fields(subject, &envelope.headers.fields(), &envelope.payload)
     }
 
-    /// Like [`Self::decode`], from the parts of a received message.
+    /// Like [`Self::decode`], but takes the parts of a received message.
     pub fn of_fields(
         subject: Subject,
         headers: &Fields<'_>,
@@ -74,7 +76,7 @@ impl Recorded {
                 subject: subject.event.to_string(),
             });
         }
-        // The hash covers only the reference, so the payload that it refers to is checked here.
+        // The hash covers only the reference, so verify the referenced payload here.
         let data_ref = attributes.data_ref;
         if let Some(expected) = data_ref.filter(|it| *it != Digest::of(payload)) {
             return Err(Undecodable::PayloadDiffers { expected });
@@ -111,8 +113,8 @@ impl Recorded {
     }
 }
 
-/// Recognises a payload that newer rules wrote. Its content may be unknown to this version, but the
-/// number of the rules is always in the same place.
+/// Detects a payload written with a newer rules version. This build may not understand its content, but the `rules`
+/// field is always in the same place.
 fn newer(payload: &[u8]) -> Option<Undecodable> {
     #[derive(serde::Deserialize)]
     struct Written {
@@ -122,7 +124,7 @@ fn newer(payload: &[u8]) -> Option<Undecodable> {
     (rules > RULES).then_some(Undecodable::Newer { rules })
 }
 
-/// Replaces the span in `traceparent` with the event's own span: the first 8 bytes of its id.
+/// Replaces the span ID in `traceparent` with the event's own span ID: the first 8 bytes of the event ID.
 fn own_span(traceparent: &str, id: EventId) -> String {
     let mut digits = Uuid::encode_buffer();
     let digits: &str = id.uuid().simple().encode_lower(&mut digits);
@@ -133,14 +135,13 @@ fn own_span(traceparent: &str, id: EventId) -> String {
         (Some(version), Some(trace), Some(_), Some(flags), None) => {
             [version, trace, span, flags].join("-")
         }
-        // The edge accepts only well-formed values.
+        // Incoming values are validated on entry, so they are always well formed.
         _ => traceparent.to_owned(),
     }
 }
 
-/// Writes `event` as the next version after `head` (version 1 if there is none) and chains it to
-/// `head`. `time` is read from the clock once per decision. The event gets the later of `time` and
-/// the time of `head`.
+/// Encodes `event` as the version after `head` (version 1 if there is none) and chains it to `head`. `time` is read
+/// from the clock once per decision. The event's timestamp is the later of `time` and the time of `head`.
 pub fn seal(
     aggregate: &AggregateId,
     head: Option<&Head>,
@@ -172,8 +173,7 @@ pub fn seal(
 }
 
 impl Attributes {
-    /// The attributes that [`seal`] gives an event whose payload is small enough for its own
-    /// message.
+    /// Returns the attributes that [`seal`] assigns to an event with an inline payload.
     pub fn sealed(
         aggregate: &AggregateId,
         head: Option<&Head>,
@@ -201,7 +201,7 @@ impl Attributes {
         }
     }
 
-    /// Adds a reference to the payload if it is too large for the message.
+    /// Adds a reference to the payload if it is too large to store inline.
     #[must_use]
     pub fn with_payload(self, payload: &[u8]) -> Self {
         let is_apart = payload.len() > INLINE_PAYLOAD_BYTES_MAX;
@@ -212,9 +212,9 @@ impl Attributes {
     }
 }
 
-/// Derives the `UUIDv5` of aggregate, version and cause.
+/// Derives the event ID as a `UUIDv5` of the aggregate, version and cause.
 fn event_id(aggregate: &AggregateId, version: u64, cause: Option<EventId>) -> EventId {
-    /// The namespace of this project, generated once at random.
+    /// This project's UUID namespace, a fixed random value.
     const NAMESPACE: Uuid = Uuid::from_u128(0x6f0c_6d6e_1d0b_4b5e_9c3a_5f2e_87d1_4a10);
     let cause = cause.map(|id| id.to_string()).unwrap_or_default();
     let name = [aggregate.prefix(), &version.to_string(), &cause].join("\n");

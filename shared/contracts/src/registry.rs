@@ -1,6 +1,6 @@
-//! The one list of everything that the control plane offers: operations, events, capabilities, and
-//! the grant that each operation needs. Services use it to route and authorise requests and to
-//! describe themselves. The schemas under `schemas/` are generated from it.
+//! The registry of everything that the control plane offers: operations, events, capabilities, and the grant that
+//! each operation requires. Services use it to route and authorize requests and to describe themselves. The schemas
+//! under `schemas/` are generated from it.
 
 pub mod asyncapi;
 mod capabilities;

@@ -18,79 +18,79 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.policy.explain`: why the last verdict on a plan or a step is what it is.
+    /// `controlPlane.policy.explain`: Explains the latest verdict on a plan or step.
     input ExplainInput {
         execution_id: ExecutionId,
     }, optional {
-        /// The whole plan where it is absent.
+        /// The step to explain. If omitted, the whole plan is explained.
         step_id: StepId,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output ExplainOutput {
         verdict: Verdict,
         risk_tier: RiskTier,
-        /// Hash of the bundle, or `none` where no policy was active, which blocks.
+        /// The hash of the bundle, or `none` if no policy was active, in which case the plan is blocked.
         policy_version: String,
     }, optional {
         reasons: Vec<String>,
         step_id: StepId,
-        /// The policies that decided.
+        /// The policies that determined the verdict.
         policies: Vec<DecidingPolicy>,
-        /// What they saw.
+        /// The facts that the policies evaluated.
         facts: Map<String, Value>,
-        /// Who may vote where a human must, of each step.
+        /// The approval rule for each step that requires approval.
         approvals: BTreeMap<StepId, ApprovalRule>,
-        /// What the recorded facts come to when they are judged again now by the recorded policy.
+        /// The result of re-evaluating the recorded facts against the recorded policy now.
         reevaluation: Reevaluation,
-        /// The version of the engine that judged.
+        /// The version of the policy engine that produced the verdict.
         engine_version: String,
-        /// The position of the catalogue that was judged on.
+        /// The catalog position that the verdict was based on.
         catalogue: u64,
         position: Positions,
     }
 
-    /// Whether the policy says the same of the same facts.
+    /// The result of checking that the same policy and facts still produce the same verdict.
     output Reevaluation {
     }, optional {
-        /// Absent where it cannot be told: see `reason`.
+        /// Whether the result is unchanged. Omitted if this cannot be determined; see `reason`.
         same: bool,
-        /// What comes out now, where that differs.
+        /// The new verdict, if it differs.
         verdict: Verdict,
         risk_tier: RiskTier,
-        /// The steps that come out otherwise.
+        /// The steps whose verdict differs.
         steps: Vec<StepId>,
-        /// The version of the engine that judged again.
+        /// The version of the policy engine used for the re-evaluation.
         engine_version: String,
-        /// Why it cannot be told.
+        /// The reason the result could not be determined.
         reason: String,
     }
 
     output DecidingPolicy {
         id: String,
     }, optional {
-        /// `permit` or `forbid`.
+        /// The policy's effect: `permit` or `forbid`.
         effect: String,
-        /// The file of the bundle that it stands in.
+        /// The bundle file that contains the policy.
         file: String,
-        /// The steps it decided on.
+        /// The steps whose verdict the policy determined.
         steps: Vec<StepId>,
-        /// Its Cedar source.
+        /// The policy's Cedar source.
         text: String,
         annotations: BTreeMap<String, String>,
     }
 
-    /// `controlPlane.policy.activate`: not in the reference contract.
+    /// `controlPlane.policy.activate`: Activates a policy bundle. Not in the reference contract.
     input ActivateInput {
         bundle: Bundle,
     }, optional {
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         activated_by: PrincipalId,
     }
 
     output ActivateOutput {
-        /// SHA-256 of the bundle's canonical bytes.
+        /// The SHA-256 digest of the bundle's canonical JSON.
         hash: Digest,
         status: BundleStatus,
         findings: Vec<BundleFinding>,
@@ -99,98 +99,98 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.policy.list`: what was asked for to decide, by whom, and from when until when it
-    /// did; the last one first, and a bundle as often as it was asked for. Not in the reference
-    /// contract.
+    /// `controlPlane.policy.list`: Lists bundle activation requests, newest first, with the requester and the
+    /// period in which each bundle was active. A bundle appears once per request. Not in the reference contract.
     input ListInput {
     }, optional {
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// The `nextCursor` of the answer before.
+        /// The `nextCursor` from the previous response.
         cursor: String,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output ListOutput {
         items: Vec<BundleSummary>,
-        /// How many there are, whatever the limit.
+        /// The total number of matching items, regardless of `limit`.
         total: u64,
     }, optional {
-        /// For what follows; absent where nothing does.
+        /// The cursor for the next page. Omitted on the last page.
         next_cursor: String,
         position: Positions,
     }
 
     output BundleSummary {
-        /// SHA-256 of the bundle's canonical bytes.
+        /// The SHA-256 digest of the bundle's canonical JSON.
         hash: Digest,
         status: BundleState,
         requested_at: Timestamp,
         requested_by: PrincipalId,
     }, optional {
-        /// When the verifier answered: from then on an accepted one decided.
+        /// The time the verifier accepted or rejected the bundle. An accepted bundle became active at this time.
         answered_at: Timestamp,
-        /// Until when it decided.
+        /// The time another bundle replaced this one.
         replaced_at: Timestamp,
     }
 
-    /// `controlPlane.policy.get`: a bundle as it was asked for. Not in the reference contract.
+    /// `controlPlane.policy.get`: Returns a bundle as it was submitted. Not in the reference contract.
     input GetInput {
     }, optional {
-        /// The active one where it is absent.
+        /// The hash of the bundle. Defaults to the active bundle.
         hash: Digest,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output GetOutput {
         summary: BundleSummary,
         bundle: Bundle,
-        /// Why it was refused.
+        /// The reasons the bundle was rejected.
         findings: Vec<BundleFinding>,
     }, optional {
         position: Positions,
     }
 
-    /// `controlPlane.policy.simulate`: what the plans on record would be told under another
-    /// bundle, the newest first, from the facts that were recorded with their verdicts. Limits over time are
-    /// counted from the steps on record, as the bundle would have counted them. Nothing is decided by it, and
-    /// nothing stored. Not in the reference contract.
+    /// `controlPlane.policy.simulate`: Evaluates past plans against a different bundle, newest first, using the
+    /// facts recorded with their verdicts. Budget usage is computed from the recorded steps, as that bundle would
+    /// have counted them. This is a dry run: it affects no decisions and stores nothing. Not in the reference
+    /// contract.
     input SimulateInput {
         bundle: Bundle,
     }, optional {
-        /// Only this one.
+        /// Simulates only this execution.
         execution_id: ExecutionId,
-        /// Only executions whose plan uses this skill.
+        /// Simulates only executions whose plan uses this skill.
         skill_key: SkillKey,
-        /// Created at or after this instant.
+        /// Simulates only executions created at or after this time.
         created_from: Timestamp,
-        /// Created before this instant.
+        /// Simulates only executions created before this time.
         created_to: Timestamp,
-        /// Executions that are looked at, at most: fewer where that takes long.
+        /// The maximum number of executions to examine. Fewer are examined if the simulation takes too long.
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// The `nextCursor` of the answer before, with the same bundle and filters.
+        /// The `nextCursor` from the previous response. Use the same bundle and filters.
         cursor: String,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output SimulateOutput {
-        /// SHA-256 of the bundle's canonical bytes.
+        /// The SHA-256 digest of the bundle's canonical JSON.
         hash: Digest,
-        /// Executions that were judged again.
+        /// The number of executions that were re-evaluated.
         judged: u32,
-        /// Those among them with steps whose inputs were never known, as they come from outputs of
-        /// steps that did not run: judged again before they start, such steps may come out stricter.
+        /// The number of re-evaluated executions whose result is provisional. They have steps whose inputs were
+        /// never known, because they depend on steps that did not run. Such steps could receive a stricter verdict
+        /// when re-evaluated before they start.
         provisional: u32,
-        /// Those that come out otherwise.
+        /// The executions whose verdict would change.
         changed: Vec<ChangedVerdict>,
-        /// Those that have a verdict and cannot be judged again.
+        /// The executions that have a verdict but could not be re-evaluated.
         not_judged: Vec<NotJudged>,
     }, optional {
-        /// For older ones; absent where there are none.
+        /// The cursor for older executions. Omitted if there are none.
         next_cursor: String,
         position: Positions,
     }
@@ -198,12 +198,12 @@ message! {
     output ChangedVerdict {
         execution_id: ExecutionId,
         created_at: Timestamp,
-        /// `looser` where that is so of any step.
+        /// The direction of the change. It is `looser` if any step's verdict is looser.
         change: Change,
-        /// The verdict on record, as strict as that of its strictest step.
+        /// The recorded verdict, which is that of the strictest step.
         was: Ruling,
         now: Ruling,
-        /// The steps that come out otherwise.
+        /// The steps whose verdict would change.
         steps: BTreeMap<StepId, ChangedStep>,
     }
 
@@ -212,7 +212,7 @@ message! {
         risk_tier: RiskTier,
     }
 
-    /// The last verdicts on a step: the second one where there was one.
+    /// A step's recorded and simulated verdicts. If the step was re-evaluated, the later verdict is used.
     output ChangedStep {
         was: StepVerdict,
         now: StepVerdict,
@@ -224,27 +224,28 @@ message! {
     }
 }
 
-/// What another bundle would make of a verdict.
+/// How a different bundle would change a verdict.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
-    /// Something runs that did not, or with the consent of fewer, of others, or for longer.
+    /// A blocked step would be allowed, or an approval would need fewer approvers, accept different approvers, or
+    /// stay open longer.
     Looser,
     Stricter,
 }
 
-/// How a bundle stands.
+/// The status of a bundle.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum BundleState {
-    /// The verifier has not answered yet.
+    /// The verifier has not processed the request yet.
     Requested,
     Active,
-    /// Another one was activated since.
+    /// Another bundle has since been activated.
     Replaced,
     Refused,
 }
@@ -260,7 +261,7 @@ impl BundleState {
     }
 }
 
-/// What became of an activation request.
+/// The result of an activation request.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]

@@ -15,49 +15,50 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.schedule.create`: an intent is submitted at set times, as the caller's. The same
-    /// schedule again stays as it is. Not in the reference contract.
+    /// `controlPlane.schedule.create`: Creates a schedule that submits an intent at the specified times on behalf
+    /// of the caller. If an identical schedule exists, it is left unchanged. Not in the reference contract.
     input CreateInput {
         schedule_id: ScheduleId,
-        /// Five fields: minute, hour, day of the month, month, day of the week; or `@daily` and the like.
+        /// A cron expression with five fields (minute, hour, day of month, month, day of week), or a shortcut such
+        /// as `@daily`.
         #[schemars(extend("maxLength" = CRON_CHARS_MAX))]
         cron: String,
-        /// What is asked for each time. At most 64 KiB in UTF-8.
+        /// The text of the intent submitted for each run, up to 64 KiB in UTF-8.
         #[schemars(extend("x-pii" = true, "maxLength" = TEXT_BYTES_MAX))]
         text: String,
     }, optional {
-        /// The place whose clock counts, such as `Europe/Berlin`; `UTC` where it is absent.
+        /// The time zone of the cron expression, such as `Europe/Berlin`. Defaults to `UTC`.
         #[schemars(extend("maxLength" = TIME_ZONE_CHARS_MAX))]
         time_zone: String,
-        /// `playbook` and `params` name a playbook of an installed skill.
+        /// Additional data. Set `playbook` and `params` to use a playbook of an installed skill.
         metadata: Map<String, Value>,
-        /// A plan draft; without one, a playbook or an outside planner gives it. Draft and metadata have
-        /// at most 64 KiB together.
+        /// A plan draft. If omitted, a playbook or an external planner provides the draft. The combined size of
+        /// `draft` and `metadata` is limited to 64 KiB.
         draft: Map<String, Value>,
         start: Start,
         mode: Mode,
-        /// How long each run may take before it ends with `DEADLINE_EXCEEDED`.
+        /// The time limit for each run, in milliseconds. A run that exceeds it fails with `DEADLINE_EXCEEDED`.
         #[schemars(extend("minimum" = 1, "maximum" = DEADLINE_AFTER_MS_MAX))]
         deadline_after_ms: u64,
-        /// Whether a run is left out while an earlier one is under way; `skip` where it is absent.
+        /// Whether to skip a run while an earlier one is still in progress. Defaults to `skip`.
         overlap: Overlap,
-        /// How late a run that was missed is still made up for: a day where it is absent.
+        /// The catch-up window in milliseconds: how late a missed run may still be submitted. Defaults to one day.
         #[schemars(extend("minimum" = CATCH_UP_MS_MIN, "maximum" = CATCH_UP_MS_MAX))]
         catch_up_ms: u64,
-        /// Replaces another schedule under this id. Needs the grant `schedule.disable` too.
+        /// Whether to replace an existing schedule with this ID. Also requires the `schedule.disable` grant.
         replace: bool,
     }
 
     output CreateOutput {
         schedule: ScheduleSummary,
-        /// False if it was created before.
+        /// Whether this request created the schedule. False if it already existed.
         created: bool,
     }, optional {
         position: Positions,
     }
 
-    /// `controlPlane.schedule.disable`: nothing more is submitted. What is under way goes on. Not in the
-    /// reference contract.
+    /// `controlPlane.schedule.disable`: Disables a schedule so that it submits no more intents. Executions in
+    /// progress continue. Not in the reference contract.
     input DisableInput {
         schedule_id: ScheduleId,
     }, optional {
@@ -72,22 +73,22 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.schedule.list`: schedules with their next times and their last run, by id. Not in the
-    /// reference contract.
+    /// `controlPlane.schedule.list`: Lists schedules, ordered by ID, with their upcoming run times and last run.
+    /// Not in the reference contract.
     input ListInput {
     }, optional {
-        /// Only this one, disabled or not.
+        /// Returns only this schedule, even if it is disabled.
         schedule_id: ScheduleId,
-        /// Adds those that are disabled.
+        /// Whether to include disabled schedules.
         include_disabled: bool,
-        /// Asks for drafts and metadata too. Needs the grant `trace.payloads` as well, but for the
+        /// Whether to include drafts and metadata. Also requires the `trace.payloads` grant, except for the
         /// caller's own schedules.
         include_payloads: bool,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// The `nextCursor` of the answer before, with the same filters.
+        /// The `nextCursor` from the previous response. Use the same filters.
         cursor: String,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
@@ -105,18 +106,18 @@ message! {
         time_zone: String,
         #[schemars(extend("x-pii" = true))]
         text: String,
-        /// Who created it, and in whose name its intents are submitted.
+        /// The principal that created the schedule. Its intents are submitted on behalf of this principal.
         owner: PrincipalId,
         created_at: Timestamp,
         start: Start,
         mode: Mode,
         overlap: Overlap,
         catch_up_ms: u64,
-        /// The next times. Empty if it is disabled.
+        /// The upcoming run times. Empty if the schedule is disabled.
         next: Vec<Timestamp>,
     }, optional {
         deadline_after_ms: u64,
-        /// The last run that was not left out.
+        /// The most recent run that was not skipped.
         last_run: LastRun,
         disabled_at: Timestamp,
         disabled_by: PrincipalId,
@@ -127,7 +128,7 @@ message! {
 
     output LastRun {
         execution_id: ExecutionId,
-        /// The time that it was due.
+        /// The time the run was scheduled for.
         at: Timestamp,
         status: Status,
     }

@@ -5,11 +5,11 @@ use std::{borrow::Cow, collections::BTreeSet};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// The most values that may be named at once: more than any kind of filter has.
+/// The maximum number of values in a list. It exceeds the number of options of any filter.
 pub const VALUES_MAX: usize = 50;
 
-/// A value, or a list of 1 to 50: `"failed"` or `["failed", "rejected"]`. In a query string the
-/// member is repeated, or its values are separated by commas.
+/// A single value or a list of 1 to 50 values, such as `"failed"` or `["failed", "rejected"]`. In a query string,
+/// repeat the parameter or separate the values with commas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Several<T>(BTreeSet<T>);
 
@@ -18,7 +18,7 @@ impl<T: Ord> Several<T> {
         Self(BTreeSet::from([value]))
     }
 
-    /// Returns `None` if there is no value.
+    /// Returns `None` if `values` is empty.
     pub fn of(values: impl IntoIterator<Item = T>) -> Option<Self> {
         let values: BTreeSet<T> = values.into_iter().collect();
         (!values.is_empty()).then_some(Self(values))
@@ -53,7 +53,7 @@ impl<'de, T: Deserialize<'de> + Ord> Deserialize<'de> for Several<T> {
         if (1..=VALUES_MAX).contains(&values.len()) {
             Ok(Self(values.into_iter().collect()))
         } else {
-            let message = format!("use 1 to {VALUES_MAX} values");
+            let message = format!("specify 1 to {VALUES_MAX} values");
             Err(de::Error::custom(message))
         }
     }

@@ -14,7 +14,7 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.skill.install`: a signed manifest is checked and, if trusted, usable.
+    /// `controlPlane.skill.install`: Verifies a signed manifest and installs the skill if it is trusted.
     input InstallInput {
         skill_key: SkillKey,
         version: SkillVersion,
@@ -46,13 +46,13 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.skill.disable`: nothing new starts with it.
+    /// `controlPlane.skill.disable`: Disables a skill so that no new work starts with it.
     input DisableInput {
         skill_key: SkillKey,
-        /// Anyone but the caller needs the grant `act-as`.
+        /// The acting principal. Specifying anyone other than the caller requires the `act-as` grant.
         disabled_by: PrincipalId,
     }, optional {
-        /// One version; all of them where it is absent.
+        /// The version to disable. If omitted, all versions are disabled.
         version: SkillVersion,
         reason: String,
     }
@@ -66,27 +66,27 @@ message! {
         position: Positions,
     }
 
-    /// `controlPlane.skill.list`: by key, the newest version of each first.
+    /// `controlPlane.skill.list`: Lists skills, ordered by key and then by newest version.
     input ListInput {
     }, optional {
         include_disabled: bool,
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// How many to leave out; not together with `cursor`.
+        /// The number of items to skip. Cannot be combined with `cursor`.
         #[schemars(extend("maximum" = u32::MAX))]
         offset: u32,
-        /// The `nextCursor` of the answer before, with the same filters.
+        /// The `nextCursor` from the previous response. Use the same filters.
         cursor: String,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
     output ListOutput {
         items: Vec<SkillSummary>,
-        /// How many there are, whatever the limit.
+        /// The total number of matching items, regardless of `limit`.
         total: u64,
     }, optional {
-        /// For what follows; absent where nothing does.
+        /// The cursor for the next page. Omitted on the last page.
         next_cursor: String,
         position: Positions,
     }
@@ -103,8 +103,8 @@ message! {
         manifest_digest: Digest,
     }
 
-    /// `controlPlane.skill.verify`: what `controlPlane.skill.install` would find; nothing is
-    /// recorded.
+    /// `controlPlane.skill.verify`: Runs the checks of `controlPlane.skill.install` without installing or recording
+    /// anything.
     input VerifyInput {
         skill_key: SkillKey,
         version: SkillVersion,
@@ -126,13 +126,13 @@ message! {
     }
 }
 
-/// How one version of a skill stands.
+/// The status of a skill version.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 pub enum SkillStatus {
-    /// Asked for, not yet checked.
+    /// Installation was requested, and the manifest has not been verified yet.
     Requested,
     Installed,
     Rejected,

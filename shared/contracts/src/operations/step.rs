@@ -11,22 +11,22 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.execution.step.report`: what became of a step whose skill has answered that it
-    /// will be completed later. The first report of an attempt counts.
+    /// `controlPlane.execution.step.report`: Reports the result of a step that its skill accepted for asynchronous
+    /// completion. Only the first report for an attempt is used.
     input ReportInput {
         execution_id: ExecutionId,
         step_id: StepId,
-        /// The completion token that came with the call, as `Cp-Token`.
+        /// The completion token from the call's `Cp-Token` header.
         token: String,
         outcome: ReportedOutcome,
     }, optional {
-        /// Where it is completed: what the action's output schema describes.
+        /// The output of a completed step. It must match the action's output schema.
         output: Value,
-        /// Where it failed: stable, such as `CARD_DECLINED`.
+        /// A stable error code for a failed step, such as `CARD_DECLINED`.
         error_code: String,
-        /// Where it failed: for people.
+        /// A human-readable error message for a failed step.
         error: String,
-        /// Whether the same may succeed later.
+        /// Whether a retry may succeed.
         retryable: bool,
     }
 

@@ -15,21 +15,22 @@ use crate::{
 };
 
 message! {
-    /// `controlPlane.trace.get`: everything that happened to an execution, in order.
+    /// `controlPlane.trace.get`: Returns the audit trail of an execution: all of its events, in order.
     input GetInput {
         execution_id: ExecutionId,
     }, optional {
-        /// Needs the grant `trace.payloads` as well, but for what the caller asked for.
+        /// Whether to include event payloads. Also requires the `trace.payloads` grant, unless the caller is the
+        /// requester.
         include_payloads: bool,
-        /// Only what happened to this step.
+        /// Returns only the events of this step.
         step_id: StepId,
-        /// Only what came after this version.
+        /// Returns only the events after this version.
         #[schemars(extend("maximum" = u32::MAX))]
         after: u32,
-        /// The most entries to answer; everything is answered at once if it is absent.
+        /// The maximum number of entries to return. If omitted, all entries are returned.
         #[schemars(extend("minimum" = 1, "maximum" = LIMIT_MAX))]
         limit: u32,
-        /// Answer with nothing older than this position.
+        /// The minimum log position that the response must reflect.
         at_least: Positions,
     }
 
@@ -37,56 +38,56 @@ message! {
         execution_id: ExecutionId,
         entries: Vec<TraceEntry>,
     }, optional {
-        /// The `after` for what follows; absent where nothing does.
+        /// The `after` value for the next page. Omitted on the last page.
         next_after: u64,
         position: Positions,
     }
 
-    /// The inputs and the output of a step, as far as they are known.
+    /// The inputs and output of a step, if known.
     output StepValues {
         step_id: StepId,
     }, optional {
-        /// The inputs with every output in its place; secrets by name.
+        /// The inputs, with references to outputs resolved. Secrets appear by name.
         #[schemars(extend("x-pii" = true))]
         inputs: Value,
         #[schemars(extend("x-pii" = true))]
         output: Value,
-        /// The tool's result in its own protocol, if the worker sent one. For a step that has not
-        /// completed, it is that of the last failure.
+        /// The tool's result in its own protocol, if the worker sent one. If the step has not completed, this is
+        /// the result of the last failure.
         #[schemars(extend("x-pii" = true))]
         native: Value,
-        /// Where the output deviates from the action's output schema.
+        /// Differences between the output and the action's output schema.
         #[schemars(extend("x-pii" = true))]
         deviations: Vec<crate::plan::Finding>,
     }
 
-    /// One event.
+    /// An event in a trace.
     output TraceEntry {
         timestamp: Timestamp,
         stage: Stage,
-        /// How the execution stood after it.
+        /// The execution's status after the event.
         status: Status,
     }, optional {
-        /// Who caused it, where a principal did.
+        /// The principal that caused the event, if any.
         actor_id: PrincipalId,
-        /// What tells this event from others of its kind, without personal data.
+        /// Details that distinguish this event from others of its type. Contains no personal data.
         metadata: Map<String, Value>,
         /// The event's name, such as `execution.step.started`.
         event: String,
         event_id: EventId,
-        /// Counts from 1 within the execution.
+        /// The event's position within the execution, starting at 1.
         version: u64,
-        /// The service that wrote it.
+        /// The service that wrote the event.
         service: String,
         step_id: StepId,
-        /// Of the stored bytes; the next entry is chained to it.
+        /// The hash of the stored event. The next entry is chained to it.
         hash: Digest,
         #[schemars(extend("x-pii" = true))]
         payload: Map<String, Value>,
     }
 }
 
-/// The part of an execution's life that an event belongs to.
+/// The stage of an execution's lifecycle that an event belongs to.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -98,7 +99,7 @@ pub enum Stage {
     Approval,
     Execution,
     Step,
-    /// Skills, policies and holds, which no execution's trace holds.
+    /// Events about skills, policies and holds. They never appear in an execution's trace.
     Catalogue,
     Incident,
 }

@@ -1,15 +1,15 @@
-//! The interface over NATS, as an `AsyncAPI` 3.0 document.
+//! The NATS interface as an `AsyncAPI` 3.0 document.
 //!
-//! It is generated from the registry, like [`super::openapi`], with the same schemas under the same
-//! names. It describes the caller's side: `send` is what a caller publishes, `receive` is what a
-//! subscriber or a worker gets.
+//! Like [`super::openapi`], it is generated from the registry, and it uses the same schemas and schema names. It is
+//! written from the client's perspective: `send` is what a caller publishes, and `receive` is what a subscriber or
+//! worker receives.
 //!
-//! * [`events`]: events as they are stored and published again
+//! * [`events`]: stored and republished events
 //! * [`requests`]: operations, as request and reply
-//! * [`inbox`]: intents that wait on the broker
-//! * [`skills`]: calls of skills, and the answers of workers
-//! * [`parameters`]: the tokens of a subject
-//! * [`parts`]: what these sections are made of
+//! * [`inbox`]: intents queued on the broker
+//! * [`skills`]: skill calls and worker replies
+//! * [`parameters`]: the variable tokens of subjects
+//! * [`parts`]: building blocks shared by these sections
 
 mod events;
 mod inbox;
@@ -23,7 +23,7 @@ use serde_json::{Map, Value, json};
 use self::parts::{JSON, Parts, free_references, reference};
 use super::VERSION;
 
-/// The whole document.
+/// Returns the complete document.
 pub fn document() -> Value {
     let mut parts = Parts::default();
     events::add(&mut parts);
@@ -38,11 +38,10 @@ pub fn document() -> Value {
         "info": {
             "title": "Control Plane",
             "version": VERSION,
-            "description": "Governed execution of what agents and people intend, over NATS: \
-                operations as request and reply, intents that wait on the broker, what happened as \
-                it happens, and the calls that workers answer. It is told from the side of whoever \
-                talks to the control plane. No subject holds what was sent unencoded, and no user \
-                of the broker may publish in the name of another.",
+            "description": "The NATS API for governed execution of intents from agents and users. It covers request-reply \
+             operations, intents queued on the broker, real-time events, and the calls that workers handle. \
+             It is described from the client's perspective. Caller-supplied values are always encoded in \
+             subjects, and no broker user can publish on behalf of another.",
             "license": {
                 "name": "Apache-2.0",
                 "url": "https://www.apache.org/licenses/LICENSE-2.0",
@@ -67,12 +66,12 @@ fn server() -> Value {
     json!({
         "host": "{address}",
         "protocol": "nats",
-        "description": "The broker of the log. It asks every user for a password; where it asks \
-            nobody, operations and the inbox are not served.",
+        "description": "The broker that stores the event log. It requires a password from every user. If authentication is \
+         disabled, operations and the inbox are not available.",
         "variables": {
             "address": {
                 "default": "localhost:4222",
-                "description": "Host and port; `controlplane up` writes them down.",
+                "description": "The broker's host and port, as recorded by `controlplane up`.",
             },
         },
         "security": users.map(|user| reference(&["components", "securitySchemes", user])),
@@ -83,15 +82,15 @@ fn security_schemes() -> Value {
     let user = |what: &str| json!({ "type": "userPassword", "description": what });
     json!({
         "principal": user(
-            "The user `<workspace>.<principal>`, in an account of its own: it publishes below its own \
-             `cp.api` subject and on its own `cp.inbox` subject, and hears its own answers, below \
+            "The user `<workspace>.<principal>`, in a separate account. It can publish under its own \
+             `cp.api` subject and on its own `cp.inbox` subject, and receives its own replies under \
              `_INBOX.`",
         ),
         "eventsReader": user(
-            "The user `events-reader`: it hears what is published again, of one workspace or of \
-             all, and can do nothing else.",
+            "The user `events-reader`. It can only subscribe to republished events, for one workspace or \
+             for all of them.",
         ),
-        "worker": user("A worker's user: it hears the calls of its skills and answers them."),
+        "worker": user("A worker's user. It receives the calls for its skills and replies to them."),
     })
 }
 

@@ -1,4 +1,4 @@
-//! Events as they are stored, and as they are published again.
+//! Stored and republished events.
 
 use serde_json::{Value, json};
 
@@ -21,17 +21,18 @@ use crate::{
 
 pub(super) const TAG: (&str, &str) = (
     "event",
-    "What happened, as CloudEvents 1.0 in binary mode with MessagePack payloads, published again \
-     once it is stored, where that is turned on. A subscriber to `events.<workspace>.>` hears all of \
-     them, and to `events.<workspace>.*.*.*.*.<event>` those of one name. Who was away hears nothing \
-     of what it missed: the feeds over HTTP go on from a position.",
+    "Events, as CloudEvents 1.0 in binary mode with MessagePack payloads. If republishing is enabled, each \
+     event is republished after it is stored. Subscribe to `events.<workspace>.>` for all events, or to \
+     `events.<workspace>.*.*.*.*.<event>` for one event type. Events published while a subscriber is \
+     disconnected are not redelivered. To resume from a position, use the HTTP feeds.",
 );
 
-/// The headers of every event.
+/// The schema name of the headers common to all events.
 const HEADERS: &str = "EventHeaders";
 
-const LOG: &str = "Where events are stored, in streams. Nobody subscribes here: a subscriber would \
-    also hear what the log then refuses. It is the `Nats-Subject` of what is published again.";
+const LOG: &str = "The subjects on which events are stored in streams. Do not subscribe to them: a subscriber would also \
+ receive messages that the log then rejects. A republished event has this subject in its `Nats-Subject` \
+ header.";
 
 pub(super) fn add(parts: &mut Parts) {
     parts.schemas.define(HEADERS, event_headers());
@@ -44,7 +45,7 @@ pub(super) fn add(parts: &mut Parts) {
     parts.channel("log", Some(&address), LOG, names.iter().map(String::as_str));
 }
 
-/// The name of an event's channel, operation and message, such as `event.plan.compiled`.
+/// Returns the name of an event's channel, operation and message, such as `event.plan.compiled`.
 fn message(event: EventName) -> String {
     format!("event.{event}")
 }
@@ -93,84 +94,80 @@ fn one(parts: &mut Parts, event: EventName) {
 
 fn event_headers() -> Value {
     let own = [
-        always(
-            "ce-specversion",
-            exactly("1.0"),
-            "The version of CloudEvents.",
-        ),
+        always("ce-specversion", exactly("1.0"), "The CloudEvents version."),
         always(
             "ce-id",
             of::<EventId>(),
-            "The same for the same event, however often it is told.",
+            "The event ID. It is the same for every delivery of the event.",
         ),
-        always("ce-type", text(), "The key of the event."),
+        always("ce-type", text(), "The event type."),
         always(
             "ce-source",
             json!({ "type": "string", "enum": Service::ALL.map(Service::source) }),
-            "The service that wrote it.",
+            "The service that wrote the event.",
         ),
-        always("ce-time", of::<Timestamp>(), "When it was decided."),
+        always(
+            "ce-time",
+            of::<Timestamp>(),
+            "The time of the decision that produced the event.",
+        ),
         always(
             "ce-datacontenttype",
             exactly(CONTENT_TYPE),
-            "With the names of members.",
+            "The payload encoding: MessagePack with field names.",
         ),
-        sometimes(
-            "traceparent",
-            text(),
-            "W3C trace context, as it was received.",
-        ),
+        sometimes("traceparent", text(), "W3C trace context, as received."),
         sometimes(
             "tracestate",
             text(),
-            "What the systems on the way of the caller's trace say of it.",
+            "W3C trace state: vendor-specific trace data added by upstream systems.",
         ),
         sometimes(
             "ce-causationid",
             of::<EventId>(),
-            "The event, or the wake-up that is not in the log, that led to this one. Where an \
-             idempotency key names an execution, its first event has the process that took the \
-             request here.",
+            "The ID of the event or timer that caused this event. Timers are not stored in the log. For the \
+             first event of an execution identified by an idempotency key, this is the ID of the process \
+             that accepted the request.",
         ),
         sometimes(
             "ce-prevhash",
             of::<Digest>(),
-            "The hash of the version before: of its subject, its headers and its payload as they \
-             are stored. Not in version 1.",
+            "The hash of the previous version, computed over its stored subject, headers and payload. \
+             Omitted for version 1.",
         ),
         sometimes(
             "ce-dataref",
             json!({ "type": "string", "pattern": "^sha256:[0-9a-f]{64}$" }),
-            "The digest of a payload of more than 256 KiB. The message itself is then empty, and \
-             the operations that read give the payload.",
+            "The digest of a payload larger than 256 KiB. The message body is then empty, and query \
+             operations return the payload.",
         ),
     ];
     let republished = [
         sometimes(
             "Nats-Stream",
             text(),
-            "The stream that holds it, set where it is published again.",
+            "The stream that stores the event. Set on republished events.",
         ),
         sometimes(
             "Nats-Subject",
             text(),
-            "Where it is stored, set where it is published again.",
+            "The subject on which the event is stored. Set on republished events.",
         ),
         sometimes(
             "Nats-Sequence",
             json!({ "type": "string", "pattern": "^[1-9][0-9]*$" }),
-            "Its place in the stream, set where it is published again.",
+            "The event's sequence number in the stream. Set on republished events.",
         ),
         sometimes(
             "Nats-Time-Stamp",
             of::<Timestamp>(),
-            "When the broker stored it, set where it is published again.",
+            "The time the broker stored the event. Set on republished events.",
         ),
     ];
     let mut schema = headers(own.into_iter().chain(republished));
     if let Some(members) = schema.as_object_mut() {
-        let what = "Values are percent-encoded, as CloudEvents has it. Other headers whose names \
-            begin with `ce-` are extensions of a newer writer, and with `Nats-`, the broker's.";
+        let what = "Values are percent-encoded, as CloudEvents specifies. Other headers that start with `ce-` are \
+         extensions from a newer writer, and those that start with `Nats-` are set by the broker.";
         members.insert("description".to_owned(), what.into());
     }
     schema

@@ -1,4 +1,4 @@
-//! Intents that wait on the broker until an intake takes them.
+//! The inbox: intents queued on the broker until intake processes them.
 
 use serde_json::json;
 
@@ -16,29 +16,29 @@ use crate::{
 
 pub(super) const TAG: (&str, &str) = (
     "inbox",
-    "Intents that wait on the broker, also while no intake runs.",
+    "Intents queued on the broker. They are accepted even while intake is not running.",
 );
 
 const NAME: &str = "inbox";
 const STRUCTURED_MODE: &str = "inbox.structured";
 const BINARY_MODE: &str = "inbox.binary";
 
-const WHAT: &str = "An intent as a CloudEvent whose type is `controlPlane.intent.submit` and whose \
-    data is the input of that operation, one event a message. `source` and `id` are its idempotency \
-    key: the same event again is the same execution. The broker acknowledges what it keeps, as any \
-    stream of JetStream, and refuses a message of more than 128 KiB and one beyond 1,000 of a principal \
-    that wait. Leave `Nats-Msg-Id` out: the principals of a workspace share its stream, where they can \
-    learn the last one, and one that was seen a moment before drops a message. What is kept and then refused by intake is kept with its reason for the operator.";
+const WHAT: &str = "Submits an intent as a CloudEvent, one event per message. The event type is `controlPlane.intent.submit`, \
+ and the data is that operation's input. `source` and `id` form the idempotency key, so resending an event \
+ refers to the same execution. As with any JetStream stream, the broker acknowledges each message it stores. \
+ It rejects messages larger than 128 KiB, and new messages from a principal that already has 1,000 queued. \
+ Do not set `Nats-Msg-Id`: the principals of a workspace share one stream and can discover its last message \
+ ID, and a message with a recently seen ID is dropped. If intake rejects a stored message, the message is \
+ kept with the reason for the operator to review.";
 
 pub(super) fn add(parts: &mut Parts) {
     parts.schemas.define("CloudEvent", structured());
-    let kind =
-        "Left out, a message without attributes in its headers is an event in structured mode.";
+    let kind = "If omitted, a message with no CloudEvents attributes in its headers is treated as structured mode.";
     parts.message(
         STRUCTURED_MODE,
         json!({
             "name": STRUCTURED_MODE,
-            "title": "An intent, as one JSON object",
+            "title": "An intent in structured mode, as one JSON object",
             "contentType": STRUCTURED,
             "headers": headers([
                 sometimes(
@@ -55,7 +55,7 @@ pub(super) fn add(parts: &mut Parts) {
         BINARY_MODE,
         json!({
             "name": BINARY_MODE,
-            "title": "An intent, with its attributes in headers, percent-encoded",
+            "title": "An intent in binary mode, with percent-encoded attributes in headers",
             "contentType": JSON,
             "headers": headers(binary_headers()),
             "payload": reference(&component(OPERATION, "Input")),
@@ -97,7 +97,7 @@ fn binary_headers() -> Vec<Header> {
         sometimes(
             "Content-Type",
             exactly(JSON),
-            "Of the data, which is JSON in any case.",
+            "The media type of the data, which is always JSON.",
         ),
         traceparent(),
     ]);

@@ -9,7 +9,7 @@ use crate::{
     subject::AggregateKind,
 };
 
-/// The pattern of a text that is encoded as a subject token.
+/// The pattern of a string encoded as a subject token.
 const ENCODED: &str = "^([A-Za-z0-9_-]|=[0-9A-F]{2})+$";
 
 pub(super) fn all() -> Map<String, Value> {
@@ -23,44 +23,49 @@ pub(super) fn all() -> Map<String, Value> {
         all.insert(name.to_owned(), parameter);
     };
     let matching = |pattern: &str| json!({ "type": "string", "pattern": pattern });
-    add("workspace", of::<WorkspaceId>(), "demo", "The workspace.");
+    add(
+        "workspace",
+        of::<WorkspaceId>(),
+        "demo",
+        "The workspace ID.",
+    );
     add(
         "principal",
         matching(ENCODED),
         "maria=40example=2Ecom",
-        "Who asks: its id, with `=` and two upper-case hexadecimal digits for each byte that is \
-         not a letter, a digit, `_` or `-`.",
+        "The caller's principal ID. Each byte other than a letter, digit, `_` or `-` is encoded as `=` \
+         followed by two uppercase hexadecimal digits.",
     );
     add(
         "shard",
         matching("^[0-3][0-9a-f]$"),
         "2a",
-        "The first six bits of the SHA-256 of the aggregate's id, before it is encoded.",
+        "The first six bits of the SHA-256 digest of the unencoded aggregate ID.",
     );
     add(
         "executionId",
         of::<ExecutionId>(),
         "0198f3a2-7c1e-7d30-9a53-0c5b6f1d2e84",
-        "The execution.",
+        "The execution ID.",
     );
     add(
         "id",
         matching(ENCODED),
         "core=2Eecho",
-        "The id of the aggregate, such as the key of a skill, encoded as a principal is. An \
-         incident about an execution has its id.",
+        "The aggregate ID, such as a skill key, encoded in the same way as a principal ID. An incident \
+         about an execution uses the execution's ID.",
     );
     add(
         "version",
         matching("^[1-9][0-9]*$"),
         "4",
-        "Which event of its aggregate it is, from 1 on.",
+        "The event's position within its aggregate, starting at 1.",
     );
     add(
         "name",
         json!({ "type": "string", "maxLength": 128, "pattern": "^[a-z0-9_-]+$" }),
         "orders",
-        "The entry point of the skill, `nats:<name>`.",
+        "The name in the skill's entry point, `nats:<name>`.",
     );
     let closed = |names: Vec<&str>, what: &str| json!({ "description": what, "enum": names });
     all.insert(
@@ -74,7 +79,7 @@ pub(super) fn all() -> Map<String, Value> {
         "event".to_owned(),
         closed(
             EventName::ALL.map(EventName::as_str).into(),
-            "The name of the event: the last tokens of the subject.",
+            "The event name, which forms the last tokens of the subject.",
         ),
     );
     all
