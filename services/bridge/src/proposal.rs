@@ -1,7 +1,7 @@
-//! Manifests and a bridge file for existing tools. A reviewer checks them, above all the effects and
+//! Generates manifests and a bridge file for existing tools. A reviewer checks them, especially the effects and
 //! risks, and signs the manifests.
 //!
-//! * `classification`: guesses payments and reads that can carry data out
+//! * `classification`: detects likely payments, and reads that can exfiltrate data
 //! * `access`: maps credentials to a server's security schemes
 //! * `revision`, `merging`, `splitting`: preserve earlier edits and keep manifests within limits
 
@@ -36,13 +36,13 @@ pub use self::{
 };
 use crate::file::{BridgeFile, BridgedSkill, Tools};
 
-/// The longest name of an entry point.
+/// The maximum length of an entry point name.
 const ENTRY_POINT_BYTES_MAX: usize = 128;
 
-/// The longest description of an action that is taken over, in characters.
+/// The maximum length of an imported action description, in characters.
 pub const DESCRIPTION_CHARS_MAX: usize = 2000;
 
-/// The names that a proposal gets.
+/// The identifying names of a proposed skill.
 #[derive(Debug, Clone)]
 pub struct Names {
     pub key: SkillKey,
@@ -60,14 +60,14 @@ pub struct Found {
     pub left_out: Vec<LeftOut>,
 }
 
-/// A tool that cannot be an action.
+/// A tool that cannot be imported as an action.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct LeftOut {
     pub name: String,
     pub reason: String,
 }
 
-/// Something that the reviewer should know about an import or one of its actions.
+/// A note for the reviewer about an import or one of its actions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Note {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -98,7 +98,7 @@ pub struct Proposal {
 }
 
 impl Found {
-    /// Leaves an action out, and says why.
+    /// Removes an action and records the reason.
     pub fn leave_out(&mut self, action: &ActionName, reason: String) {
         self.actions.remove(action);
         match &mut self.tools {
@@ -160,7 +160,7 @@ impl Found {
     }
 }
 
-/// The digest that a manifest signs. It covers how each action is called, but no credentials.
+/// Returns the artifact digest that a manifest signs. It covers how each action is called, but not the credentials.
 fn artifact_digest(tools: &Tools) -> Result<String, NotCanonical> {
     let digest = match tools {
         Tools::Mcp(tools) => Digest::of_json(&tools.actions)?,
@@ -169,7 +169,7 @@ fn artifact_digest(tools: &Tools) -> Result<String, NotCanonical> {
     Ok(format!("sha256:{digest}"))
 }
 
-/// The entry point for a skill's key: its letters and digits, with `-` for everything else.
+/// Derives the entry point from a skill's key, keeping letters and digits and replacing other characters with `-`.
 fn entry_point(key: &SkillKey) -> String {
     let name: String = slug(key.as_str())
         .chars()
@@ -182,7 +182,7 @@ fn entry_point(key: &SkillKey) -> String {
     }
 }
 
-/// A key for a skill, from the name that a server has: `@acme/Files Server` becomes `files-server`.
+/// Derives a skill key from a server's name: `@acme/Files Server` becomes `files-server`.
 pub fn key_of(server: &str) -> Result<SkillKey, InvalidId> {
     let last = server.rsplit('/').next().unwrap_or(server);
     let name = slug(last);
@@ -202,7 +202,7 @@ fn slug(text: &str) -> String {
     slug.trim_end_matches('-').to_owned()
 }
 
-/// An action's name from that of a tool or an operation.
+/// Derives an action name from the name of a tool or an operation.
 pub fn action_name(text: &str) -> Option<ActionName> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
     let name: String = text

@@ -28,7 +28,7 @@ struct Server {
 }
 
 impl Connection {
-    /// Validates the settings and checks that the secrets are readable. It sends no request.
+    /// Validates the settings and checks that the secrets are readable, without sending a request.
     pub fn new(remote: &Remote) -> Result<Self, Unusable> {
         let options = Options {
             private: remote.private,
@@ -41,7 +41,7 @@ impl Connection {
         })
     }
 
-    /// A connection to another URL with the same credentials, certificates and private-address setting.
+    /// Returns a connection to another URL with the same credentials, certificates and private-address setting.
     pub fn at(&self, url: &str) -> Result<Self, Unusable> {
         Ok(Self {
             server: Arc::new(Server::new(url, &self.server.options)?),
@@ -49,7 +49,7 @@ impl Connection {
         })
     }
 
-    /// The client for the origin of [`Self::url`]. It follows no redirects and has no request timeout.
+    /// Returns the client for the origin of [`Self::url`]. It does not follow redirects and has no request timeout.
     pub fn client(&self) -> Client {
         self.server.client()
     }
@@ -58,7 +58,7 @@ impl Connection {
         &self.server.url
     }
 
-    /// The current credentials. Call it before every request. It is cancel-safe.
+    /// Returns the current credentials. Call it before every request. Cancel-safe.
     pub async fn credentials(&self) -> Result<Credentials, CredentialsError> {
         self.source.current().await
     }
@@ -69,7 +69,7 @@ impl Connection {
         self.source.rejected(credentials);
     }
 
-    /// The secrets to mask in everything that the server returns.
+    /// Returns the secrets to mask in all server responses.
     pub fn secrets(&self) -> &Secrets {
         &self.source.secrets
     }
@@ -80,7 +80,7 @@ impl Server {
         let url = Url::parse(text).ok();
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
         let url = url.ok_or_else(|| Unusable::Url(text.to_owned()))?;
-        let what = "the bridge's certificates stay";
+        let what = "the bridge's certificates remain";
         let client = match Watched::load(what, options.tls.paths(), || options.client(&url)) {
             Ok(client) => client,
             // The rest of the URL may contain a secret.
@@ -102,7 +102,7 @@ impl Server {
     }
 }
 
-/// The cause of a failed request, without its URL.
+/// Returns the cause of a failed request, without its URL.
 pub fn reason(error: &reqwest::Error) -> String {
     outbound::cause(error)
 }

@@ -12,14 +12,14 @@ use crate::{
     http, mcp,
 };
 
-/// The time that an answer needs to reach the executor before it stops waiting.
+/// The time reserved for a reply to reach the executor before it times out.
 const MARGIN: Duration = Duration::from_millis(300);
 
-/// How long a call waits for a bridge with its version of the skill: as long as for a missing worker. During an
-/// upgrade, old and new bridges share a subject, and the broker selects one at random.
+/// How long a call waits for a bridge that serves its version of the skill, which is the same as the wait for a
+/// missing worker. During an upgrade, old and new bridges share a subject, and the broker selects one at random.
 const VERSION_AWAITED_MS: u64 = domain::execution::ending::WORKER_AWAITED_MS;
 
-/// What a bridge serves, with everything that its file names resolved.
+/// The skills that a bridge serves, with all settings from its files resolved.
 pub struct Bridge {
     skills: BTreeMap<String, Served>,
 }
@@ -56,13 +56,13 @@ impl Bridge {
         Ok(Self { skills })
     }
 
-    /// The skills and their versions, in the order of their entry points.
+    /// Returns the skills and their versions, ordered by entry point.
     pub fn serves(&self) -> impl Iterator<Item = String> {
         let skills = self.skills.values().flat_map(BTreeMap::keys);
         skills.map(|(key, version)| format!("{key}@{version}"))
     }
 
-    /// Serves until `stop`, and then answers the calls that have come.
+    /// Serves calls until `stop` is canceled, and then finishes the calls already received.
     pub async fn serve(
         self,
         worker: &Worker,
@@ -79,7 +79,8 @@ impl Bridge {
             .skills
             .into_iter()
             .map(|(entry_point, served)| async move {
-                // A tool that cannot be reached would fail its steps. Without a worker they wait.
+                // Connect before subscribing. Steps fail if their tool is unreachable, but wait if there is no
+                // worker.
                 for tool in served.values() {
                     if let Tool::Mcp(server) = tool.as_ref() {
                         tokio::select! {
@@ -106,7 +107,8 @@ impl Bridge {
     }
 }
 
-/// The server of one version of a skill. Versions with the same server share its process and its state.
+/// Returns the server for one version of a skill. Versions with the same server settings share its process and
+/// state.
 fn shared(
     servers: &mut Vec<(SkillKey, McpServer, mcp::Server)>,
     key: &SkillKey,
@@ -155,7 +157,7 @@ async fn answer(by_version: Arc<Served>, request: Request, progress: Progress) -
         Tool::Http(api) => (api.call(&call, within).await, api.is_read(&call.action)),
     };
     if let Reply::Error(failure) = &mut response.reply {
-        // Nobody needs to find out whether a read happened. The reviewed manifest overrides the import's guess.
+        // A read never has an unknown outcome to resolve. The reviewed manifest overrides the importer's guess.
         failure.may_have_been_done &= !reads_only.unwrap_or(is_read);
     }
     response

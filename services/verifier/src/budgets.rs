@@ -1,4 +1,4 @@
-//! Verdicts on executions, with the budgets that they depend on.
+//! Evaluates executions together with the budgets that their verdicts depend on.
 //!
 //! A reservation is stored before its verdict. If another verifier has changed the budget since it was read, the
 //! append conflicts and the step is evaluated again.
@@ -32,15 +32,15 @@ use tokio::sync::OwnedMutexGuard;
 
 use crate::shared::Shared;
 
-/// The number of budgets that stay in memory between decisions.
+/// The maximum number of budgets cached between decisions.
 const KEPT_MAX: usize = 1024;
-/// How often a step is evaluated again after a conflict, before its wake-up is postponed.
+/// The maximum number of evaluations of a step after conflicts, before its wake-up is postponed.
 const TRIES_MAX: u32 = 50;
 
 pub struct Evaluator {
     judge: Arc<Judge>,
-    /// Locked from reading a budget until its events are stored. Otherwise the verdicts of one process would
-    /// conflict with each other.
+    /// Each budget is locked from when it is read until its events are stored. Otherwise verdicts within one
+    /// process would conflict with each other.
     budgets: Shared<Budget>,
 }
 
@@ -58,7 +58,7 @@ impl Evaluator {
         }
     }
 
-    /// Locks the budgets in the order of their ids, so that no two decisions wait for each other.
+    /// Locks the budgets in ID order to prevent deadlocks.
     async fn lock(
         &self,
         host: &Host,
@@ -105,9 +105,7 @@ impl Decide<Execution> for Evaluator {
             let mut budgets: Budgets = states.collect();
             let mut updates = import(&mut budgets, &slots, &legacy, now);
             let decision = judge(&budgets).map_err(|_| {
-                Trouble::Transient(
-                    "the budgets of a step changed while it was evaluated".to_owned(),
-                )
+                Trouble::Transient("the step's budgets changed during evaluation".to_owned())
             })?;
             updates.extend(decision.budget_updates);
             if store(host, &mut locked, updates, now).await? {
@@ -118,14 +116,15 @@ impl Decide<Execution> for Evaluator {
             }
         }
         Err(Trouble::Transient(
-            "other verifiers keep changing the same budget".to_owned(),
+            "repeated conflicts with other verifiers updating the same budget".to_owned(),
         ))
     }
 }
 
 async fn catch_up(host: &Host, locked: &mut BTreeMap<Digest, Locked>) -> Result<(), Trouble> {
     let reads = locked.values_mut().map(async |it| {
-        // An unreadable budget is no fault of the execution, which waits until it is repaired.
+        // An unreadable budget does not make the execution corrupt. The execution waits until the budget is
+        // repaired.
         it.tracked
             .catch_up(host, &it.aggregate)
             .await
@@ -162,7 +161,8 @@ async fn legacy_totals(
     parsed.collect()
 }
 
-/// Earlier releases did not normalise keys, so they may have stored a total under the exact ones.
+/// Returns the IDs of a budget's legacy totals. Earlier releases did not normalize keys, so a total may be stored
+/// under the exact keys.
 fn legacy_ids(slot: &Slot) -> impl Iterator<Item = Digest> {
     slot.exact.into_iter().chain([slot.digest])
 }
@@ -186,7 +186,7 @@ fn import(
     updates.collect()
 }
 
-/// Appends the events of budgets. Returns false after a conflict.
+/// Appends budget events. Returns false after a conflict.
 async fn store(
     host: &Host,
     locked: &mut BTreeMap<Digest, Locked>,

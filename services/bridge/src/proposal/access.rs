@@ -1,5 +1,5 @@
-//! Converts the credentials given to `skill import` to the server section of a bridge file,
-//! according to the security schemes that the server declares. No secret is read here.
+//! Converts the credentials passed to `skill import` to the server section of a bridge file, according to the
+//! security schemes that the server declares. Secret files are referenced by path, never copied.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,12 +10,12 @@ use crate::file::{Auth, Basic, OAuth, Remote, SecretFile, Setting, Tls};
 
 const AUTHORIZATION: &str = "Authorization";
 
-/// A way in which a server accepts credentials.
+/// An authentication method that a server accepts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scheme {
     Bearer,
     Basic,
-    /// An API key in the header, query parameter or cookie of this name.
+    /// An API key in the header, query parameter or cookie with this name.
     Header(String),
     Query(String),
     Cookie(String),
@@ -24,16 +24,16 @@ pub enum Scheme {
         scopes: Vec<String>,
     },
     ClientCertificate,
-    /// A description of what the bridge does not support.
+    /// A description of a scheme that the bridge does not support.
     Unsupported(String),
 }
 
 /// The credentials and connection settings that the user supplied.
 #[derive(Debug, Clone, Default)]
 pub struct Access {
-    /// The secret for the first scheme that takes one. Without such a scheme, a bearer token.
+    /// The secret for the first scheme that accepts one. If there is no such scheme, it is sent as a bearer token.
     pub token_file: Option<PathBuf>,
-    /// Secrets by the name of their scheme, header or query parameter.
+    /// Secret files, keyed by the name of their scheme, header or query parameter.
     pub credentials: BTreeMap<String, PathBuf>,
     pub headers: BTreeMap<String, PathBuf>,
     pub query: BTreeMap<String, PathBuf>,
@@ -47,7 +47,7 @@ pub struct OAuthClient {
     pub id: String,
     pub secret_file: Option<PathBuf>,
     pub refresh_token_file: Option<PathBuf>,
-    /// These replace the token URL and the scopes of the scheme.
+    /// Overrides for the scheme's token URL and scopes.
     pub token_url: Option<String>,
     pub scopes: Vec<String>,
 }
@@ -60,7 +60,7 @@ pub struct Configured {
 }
 
 impl Access {
-    /// The settings for a server with these schemes, in order of preference.
+    /// Builds the settings for a server. `schemes` is in order of preference.
     pub fn configure(
         &self,
         url: String,
@@ -128,7 +128,7 @@ impl Access {
         Ok(configured)
     }
 
-    /// Whether a header, query parameter or certificate that was given explicitly satisfies a scheme.
+    /// Returns whether an explicitly supplied header, query parameter or certificate satisfies a scheme.
     fn supplies(&self, scheme: &Scheme) -> bool {
         let has_header = |name: &str| self.headers.keys().any(|it| it.eq_ignore_ascii_case(name));
         match scheme {
@@ -153,7 +153,7 @@ impl Configured {
             // Swagger 2.0 has no other way to declare a bearer token.
             Some((name, Scheme::Header(header))) if header.eq_ignore_ascii_case(AUTHORIZATION) => {
                 self.notes.push(format!(
-                    "for another prefix than `Bearer`, such as `token`, write it into the file and pass \
+                    "to use a prefix other than `Bearer`, such as `token`, include it in the file and pass \
                      `--credential {name}=FILE`"
                 ));
                 self.add(name, &Scheme::Bearer, file)
@@ -253,7 +253,7 @@ impl Configured {
             .any(|it| it.eq_ignore_ascii_case(header))
         {
             return Err(format!(
-                "two credentials need the header `{header}`: pass only one of them"
+                "two credentials use the header `{header}`: pass only one of them"
             ));
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! Cautious guesses about a tool from its name and inputs: whether it moves money, and whether a
-//! read can carry data to an outside party. A reviewer confirms them before signing.
+//! Conservative heuristics that use a tool's name and inputs to detect whether it moves money, and whether a read
+//! can send data to an external party. A reviewer confirms the results before signing.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,7 +7,7 @@ use contracts::manifest::{ActionDefinition, AmountPointer, DeclaredRisk, Effect,
 use domain::schema::{join, types};
 use serde_json::Value;
 
-/// The deepest input field that is inspected, and the most schemas that are visited for one action.
+/// The maximum depth of inspected input fields, and the maximum number of schemas visited per action.
 const DEPTH_MAX: usize = 5;
 const VISITS_MAX: usize = 20_000;
 
@@ -21,7 +21,7 @@ const PAYMENTS: &str = "payment charge transfer capture authorize reauthorize pu
 /// Words for operations that have a price but move no money.
 const PRICING: &str = "price pricing plan product coupon quote estimate calculation template rate";
 
-/// Words for operations that only look at or annotate a payment.
+/// Words for operations that only read or annotate a payment.
 const BOOKKEEPING: &str = "get list search find update cancel delete";
 
 /// Words in the name of an object that contains the amount of the whole operation.
@@ -29,7 +29,8 @@ const TOTALS: &str = "amount money total payment";
 
 const LOCATORS: &str = "url uri href link endpoint host hostname domain website webhook";
 
-/// The last word of a field with a secret. `token` is absent, because most tokens select a page.
+/// Words that mark a field as a secret when they end its name. `token` is excluded, because most tokens are for
+/// pagination.
 const SECRET_FIELDS: &str = "secret password passphrase credential";
 
 /// Returns whether the names of an action or its fields suggest a secret among its inputs or in its result.
@@ -54,8 +55,8 @@ fn names_secret(name: &str) -> bool {
     has_any(&name, "token") || has_any(&name, SECRET_FIELDS)
 }
 
-/// Adjusts the proposed effect, labels and amount of an action. `name` is any text that names the
-/// tool, and `open_world` is true if the tool declares that it reaches arbitrary outside parties.
+/// Adjusts the proposed effect, labels and amount of an action. `name` is any string that identifies the tool, and
+/// `open_world` is true if the tool declares that it contacts arbitrary external parties.
 pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
     let objects = objects(&action.input);
     if action.effect == Effect::Read {
@@ -84,8 +85,8 @@ pub fn classify(name: &str, action: &mut ActionDefinition, open_world: bool) {
     }
     action.amount = total(&objects);
     action.risk = action.risk.max(DeclaredRisk::Medium);
-    // An action has one effect, so a label keeps the rules of the other one in force. The label `external`
-    // would require approval for every payment, whatever a budget permits.
+    // An action has only one effect, so a label keeps the rules for its other effect in force. The label
+    // `external` is not used, because it would require approval for every payment regardless of budgets.
     match action.effect {
         Effect::Irreversible => drop(action.labels.insert("money".to_owned())),
         Effect::External => drop(action.labels.insert(OPEN_WORLD.to_owned())),
@@ -102,7 +103,7 @@ struct Object<'a> {
     fields: BTreeMap<&'a str, Vec<&'a Value>>,
 }
 
-/// The objects in the inputs, outermost first.
+/// Returns the objects in the inputs, outermost first.
 fn objects(root: &Value) -> Vec<Object<'_>> {
     let mut visits = VISITS_MAX;
     let mut found = Vec::new();
@@ -139,7 +140,7 @@ fn objects(root: &Value) -> Vec<Object<'_>> {
     found
 }
 
-/// A schema and those that it references or is composed of.
+/// Returns a schema and the schemas that it references or is composed of.
 fn alternatives<'a>(root: &'a Value, schema: &'a Value, visits: &mut usize) -> Vec<&'a Value> {
     let mut found: Vec<&Value> = Vec::new();
     let mut pending = vec![schema];
@@ -171,15 +172,15 @@ fn is_locator(name: &str, schemas: &[&Value]) -> bool {
     may_be_text && has_any(last.as_slice(), LOCATORS)
 }
 
-/// The amount that an action moves, if exactly one field is the evident candidate. Any other choice
-/// would let a caller show policies a small amount while moving a large one.
+/// Returns the amount that an action moves, if exactly one field is a clear candidate. Choosing among several would
+/// let a caller show policies a small amount while moving a large one.
 fn total(objects: &[Object<'_>]) -> Option<AmountPointer> {
     let mut candidates = main_amounts(objects);
     let only = candidates.next().filter(|_| candidates.next().is_none());
     only.filter(|amount| amount.currency.is_some())
 }
 
-/// The amounts at the top of the inputs or their `body`, or in an object there such as `amount`.
+/// Returns the amounts at the top level of the inputs or their `body`, or in a top-level object such as `amount`.
 fn main_amounts<'a>(objects: &'a [Object<'_>]) -> impl Iterator<Item = AmountPointer> + 'a {
     let is_main = |object: &&Object<'_>| {
         let path = object.pointer.strip_prefix("/body");
@@ -190,7 +191,8 @@ fn main_amounts<'a>(objects: &'a [Object<'_>]) -> impl Iterator<Item = AmountPoi
     objects.iter().filter(is_main).flat_map(amounts)
 }
 
-/// The fields of an object that contain an amount. `currency` is absent if the object has none.
+/// Returns the fields of an object that contain an amount. `currency` is `None` if the object has no currency
+/// field.
 fn amounts(object: &Object<'_>) -> Vec<AmountPointer> {
     let currency = object.fields.keys().find(|name| {
         matches!(
@@ -237,7 +239,7 @@ fn amounts(object: &Object<'_>) -> Vec<AmountPointer> {
     candidates.collect()
 }
 
-/// Whether one of the words is in a space-separated list, in the singular or the plural.
+/// Returns whether any of the words, singular or plural, is in a space-separated list.
 fn has_any(words: &[String], list: &str) -> bool {
     words.iter().any(|word| {
         let singular = word.strip_suffix('s').unwrap_or(word);
@@ -245,7 +247,7 @@ fn has_any(words: &[String], list: &str) -> bool {
     })
 }
 
-/// The lower-case words of a name in camel case, snake case or a path.
+/// Splits a camel-case name, snake-case name or path into lowercase words.
 fn words(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     let mut follows_lower = false;

@@ -5,13 +5,13 @@ use domain::skill::part_number;
 
 use crate::file::{BridgedSkill, McpServer, Tools};
 
-/// The entries of the previous bridge file, divided by what a new import does with them.
+/// The entries of the previous bridge file, grouped by how a new import treats them.
 #[derive(Default)]
 pub struct Earlier {
-    /// These have the current credentials and connection settings.
+    /// The retained versions, updated with the current credentials and connection settings.
     pub kept: Vec<BridgedSkill>,
-    /// The versions that were imported from another address or command. Their calls must not
-    /// reach the replaced server, and may mean something else on the new one.
+    /// The versions that were imported from a different address or command. Their calls must not reach the old
+    /// server, and may have a different meaning on the new one.
     pub dropped: Vec<(SkillKey, SkillVersion)>,
 }
 
@@ -23,7 +23,7 @@ impl Earlier {
             if new.is_some_and(|new| new.version == old.version) {
                 continue;
             }
-            // A part that has lost all its actions shares the server of the others.
+            // A part with no remaining actions uses the same server as the other parts.
             let is_part =
                 |first: &&BridgedSkill| part_number(&first.key, old.key.as_str()).is_some();
             let new = new.or_else(|| current.first().filter(is_part));
@@ -41,13 +41,13 @@ impl Earlier {
     }
 }
 
-/// Whether two entries describe the same server. Their credentials may differ.
+/// Returns whether two entries describe the same server. Their credentials may differ.
 pub fn is_same_server(old: &Tools, new: &Tools) -> bool {
     match (old, new) {
         (Tools::Http(old), Tools::Http(new)) => old.server.url == new.server.url,
         (Tools::Mcp(old), Tools::Mcp(new)) => match (&old.server, &new.server) {
             (McpServer::Http(old), McpServer::Http(new)) => old.url == new.url,
-            // A process's variables may select what it works on.
+            // A process's environment variables may determine which data it operates on.
             (old, new) => old == new,
         },
         (Tools::Http(_) | Tools::Mcp(_), _) => false,

@@ -4,16 +4,16 @@ use domain::schema::join;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-/// Fields that a diff shows whole, and whose edit is kept even if the new proposal does not have them.
+/// Fields that a diff shows in full, and whose edits are kept even if the new proposal lacks them.
 const SMALL: [&str; 2] = ["/definition/amount", "/definition/retry"];
 
-/// A list that follows from the actions, so a diff omits it.
+/// A list that is derived from the actions, so diffs omit it.
 const ROUTES: &str = "/tools/http/routes";
 
 /// Fields whose arrays are sets.
 const SETS: [&str; 2] = ["/labels", "/required"];
 
-/// Server settings whose values are never shown, because one may be a literal secret.
+/// Server settings whose values are never shown, because they may contain a literal secret.
 const CONFIDENTIAL: [&str; 4] = ["/headers", "/query", "/auth", "/environment"];
 
 /// A value that differs between two documents. An absent side means that it was added or removed.
@@ -26,8 +26,8 @@ pub struct Change {
     pub to: Option<Value>,
 }
 
-/// Applies the edits that turned `base` into `edited` to `new`. Where both changed the same value,
-/// the edit wins, unless the value no longer exists.
+/// Applies the edits between `base` and `edited` to `new`. If both sides changed the same value, the edit wins,
+/// unless the value no longer exists.
 pub fn merge(
     path: &str,
     base: Option<&Value>,
@@ -94,7 +94,7 @@ pub fn compare(path: &str, from: Option<&Value>, to: Option<&Value>, changes: &m
     }
 }
 
-/// Whether a path leads to the name of a secret's file, and not to a header or variable that is called `file`.
+/// Returns whether a path points to the name of a secret file, rather than to a header or variable named `file`.
 fn is_file_name(path: &str) -> bool {
     let setting = path.strip_suffix("/file");
     setting.is_some_and(|setting| !CONFIDENTIAL.iter().any(|it| setting.ends_with(it)))

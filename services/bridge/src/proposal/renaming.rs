@@ -12,7 +12,7 @@ pub fn keep_names(found: &mut Found, previous: &Previous) -> Vec<Note> {
     let Tools::Http(api) = &mut found.tools else {
         return Vec::new();
     };
-    // An older version in the bridge file counts only if a newer one does not have the route.
+    // An older version in the bridge file is used only if no newer one has the route.
     let mut names = BTreeMap::new();
     for (name, method, path) in previous.routes() {
         names.entry(route(&method, &path)).or_insert(name);
@@ -31,13 +31,13 @@ pub fn keep_names(found: &mut Found, previous: &Previous) -> Vec<Note> {
         api.actions.extend(action.map(|it| (old.clone(), it)));
         found.actions.extend(definition.map(|it| (old.clone(), it)));
         let message =
-            "has a new `operationId`, and keeps its name so that policies and edits still apply";
+            "has a new `operationId` but keeps its name, so that policies and edits still apply";
         notes.push(Note::about(&old, message.to_owned()));
     }
     notes
 }
 
-/// A method and path without the names of its parameters.
+/// Returns a method and path with the parameter names removed.
 fn route(method: &str, path: &str) -> String {
     let literals = path
         .split('{')

@@ -35,16 +35,15 @@ const REVIEWED: [&str; 10] = [
     "readsOnly",
 ];
 
-/// A skill without its identity, with each action's `definition` and `call` side by side. The
-/// unedited proposal is saved in this form, so that the next import can tell edits from changes in
-/// the source.
+/// A skill without its identity, with each action's `definition` and `call` side by side. The unedited proposal is
+/// saved in this form, so that the next import can distinguish edits from changes in the source.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Snapshot {
     settings: Value,
     actions: Map<String, Value>,
-    /// The edits of actions that this import lacks, for example because of `--only`. They apply again if an action
-    /// returns.
+    /// Edits to actions that this import omits, for example because of `--only`. They are reapplied if the action
+    /// is imported again.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     absent: BTreeMap<String, Edit>,
 }
@@ -67,7 +66,7 @@ pub struct Previous {
 }
 
 impl Previous {
-    /// The name, method and path of each HTTP operation, the newest first. They include deleted ones.
+    /// Returns the name, method and path of each HTTP operation, newest first, including deleted ones.
     pub(super) fn routes(&self) -> impl Iterator<Item = (ActionName, String, String)> {
         let proposed = self.proposed.iter().flat_map(|it| &it.actions);
         let proposed = proposed.filter_map(|(name, action)| {
@@ -89,7 +88,7 @@ impl Previous {
 pub struct Revision {
     pub manifests: Vec<SkillManifest>,
     pub bridge: BridgeFile,
-    /// The earlier versions that the bridge file no longer has, because their server was replaced.
+    /// The earlier versions that were removed from the bridge file because their server was replaced.
     pub dropped: Vec<(SkillKey, SkillVersion)>,
     pub proposed: Snapshot,
     /// The differences from the previous files.
@@ -102,7 +101,7 @@ pub struct Revision {
 pub enum RevisionError {
     #[error("cannot combine the existing files with the new import: {0}")]
     Shape(#[from] serde_json::Error),
-    #[error("the existing files describe another kind of server: pass `--key` or `--out`")]
+    #[error("the existing files describe a different kind of server: pass `--key` or `--out`")]
     OtherKind,
     #[error(transparent)]
     Name(#[from] InvalidId),
@@ -110,8 +109,8 @@ pub enum RevisionError {
     Digest(#[from] NotCanonical),
 }
 
-/// Merges a proposal with the previous files. Unless `is_version_fixed`, changed manifests get a
-/// version above the previous one, because an installed version cannot change.
+/// Merges a proposal with the previous files. Unless `is_version_fixed` is set, changed manifests get a higher
+/// version, because an installed version is immutable.
 pub fn revise(
     proposal: &Proposal,
     previous: &Previous,
@@ -206,7 +205,7 @@ impl Edited {
             let entry = own.min_by_key(|it| it.version.as_str() != manifest.skill.version);
             let mut part = Snapshot::of(manifest, entry)?;
             if entry.is_none() {
-                // Without a bridge file there are no edits to its content.
+                // Without a bridge file, there are no bridge file edits to preserve.
                 let source = previous.proposed.as_ref().unwrap_or(new);
                 put(
                     &mut part.settings,
@@ -227,7 +226,7 @@ impl Edited {
             edited.actions.extend(part.actions);
             edited.settings.insert(*number, part.settings);
         }
-        // An action that returns gets its earlier part, because policies name the part.
+        // A reimported action returns to its earlier part, because policies refer to the part.
         for entry in entries {
             let number = if entry.key == *key {
                 Some(1)
@@ -273,8 +272,8 @@ impl Snapshot {
         })
     }
 
-    /// A substitute for a proposal that was not saved. The reviewed fields, the server settings and
-    /// the playbooks then count as edits.
+    /// Builds a substitute for a proposal that was not saved. The reviewed fields, server settings and playbooks
+    /// are then treated as edits.
     fn unreviewed(settings: &Value, actions: &Map<String, Value>) -> Self {
         let (mut settings, mut actions) = (settings.clone(), actions.clone());
         let tools = kind(&settings);
@@ -293,7 +292,7 @@ impl Snapshot {
         }
     }
 
-    /// Applies the edits that turned the actions of `base` into `edited`, and records those of absent actions.
+    /// Applies the edits between the actions of `base` and `edited`, and records the edits to absent actions.
     fn merge_actions(&mut self, base: &Self, mut edited: Map<String, Value>) -> Value {
         let mut proposed = base.actions.clone();
         for (name, edit) in &base.absent {
@@ -367,7 +366,7 @@ fn version(
         return proposed.parse();
     };
     let is_unchanged = skills.iter().all(|(number, (manifest, entry))| {
-        // A pending call was approved for the previous server, so another server is a new version.
+        // Pending calls were approved for the previous server, so a different server requires a new version.
         let mut served = previous.bridge.iter().flat_map(|file| &file.skills);
         let served = served.find(|it| it.key == entry.key);
         let old = previous.manifests.get(number);
@@ -408,7 +407,7 @@ fn finish(
     (manifests, entries)
 }
 
-/// The pointer to the section for the kind of server: `/tools/http` or `/tools/mcp`.
+/// Returns the JSON pointer to the section for the server kind: `/tools/http` or `/tools/mcp`.
 fn kind(settings: &Value) -> String {
     let tools = settings.get("tools").and_then(Value::as_object);
     let kind = tools.and_then(|tools| tools.keys().next());

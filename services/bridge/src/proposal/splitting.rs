@@ -1,4 +1,4 @@
-//! Distributes actions over as many skills as the limits on one manifest require.
+//! Splits actions across as many skills as the manifest limits require.
 
 use std::{collections::BTreeMap, ops::Add};
 
@@ -6,8 +6,8 @@ use contracts::{canonical::reading::Reader, events::RULES, size::INPUT_BYTES_MAX
 use domain::schema::{self, manifest_patterns_bytes_max};
 use serde_json::Value;
 
-/// The limits on the actions of one manifest. They leave a twentieth of an installation request
-/// for the rest of the manifest.
+/// The limits on the actions of one manifest. They reserve 5% of an installation request for the rest of the
+/// manifest.
 const LIMIT: Size = Size {
     bytes: INPUT_BYTES_MAX / 20 * 19,
     values: Reader::DOCUMENT.values_max / 20 * 19,
@@ -31,12 +31,12 @@ impl Size {
         }
     }
 
-    /// The size of an action's entry in a manifest, including its compiled patterns.
+    /// Returns the size of an action's entry in a manifest, including its compiled patterns.
     fn of_action(name: &str, definition: &Value) -> Self {
         let mut room = LIMIT.pattern_bytes;
         let schemas = ["input", "output"].into_iter();
         for schema in schemas.filter_map(|field| definition.get(field)) {
-            // An invalid schema uses nothing, and the review reports it.
+            // An invalid schema counts as zero, and the review reports it.
             if schema.to_string().contains("\"pattern") {
                 let _ = schema::check(schema, &mut room);
             }
@@ -49,7 +49,7 @@ impl Size {
         }
     }
 
-    /// Whether a manifest with actions of this size can be installed.
+    /// Returns whether a manifest with actions of this size can be installed.
     pub const fn is_installable(self) -> bool {
         self.is_within_tenths(10)
     }
@@ -79,9 +79,9 @@ fn count(value: &Value) -> usize {
     1 + items.chain(fields).map(count).sum::<usize>()
 }
 
-/// Assigns each action to a part, numbered from 1. Plans and policies name an action together with
-/// its skill, so an action stays in its previous part while it fits. New actions fill a part only to
-/// four fifths, which leaves room for later versions and for edits.
+/// Assigns each action to a part, numbered from 1. Plans and policies refer to an action together with its skill,
+/// so an action stays in its previous part as long as it fits. New actions fill a part only to 80%, which leaves
+/// room for later versions and edits.
 pub fn assign<'a>(
     definitions: impl Iterator<Item = (&'a str, &'a Value)>,
     previous: &BTreeMap<String, usize>,

@@ -11,7 +11,8 @@ use worker::Failure;
 use super::Server;
 use crate::file::{Auth, Basic, Remote, Unusable};
 
-/// The headers and query parameters that authenticate a request. It is not `Debug`, to keep it out of logs.
+/// The headers and query parameters that authenticate a request. It does not implement `Debug`, to keep it out of
+/// logs.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Credentials {
     pub headers: HeaderMap,
@@ -33,8 +34,8 @@ pub(super) struct Source {
 }
 
 impl Credentials {
-    /// Adds the credentials to a request. They replace headers and query parameters of the same name, and
-    /// are appended to its cookies.
+    /// Adds the credentials to a request. They replace headers and query parameters with the same name, but are
+    /// combined with existing cookies.
     pub fn apply(&self, request: &mut Request) {
         *request.url_mut() = self.url(request.url());
         for (name, value) in &self.headers {
@@ -47,7 +48,7 @@ impl Credentials {
         }
     }
 
-    /// The URL with the query parameters. Its other parameters keep their encoding.
+    /// Returns the URL with the credential query parameters added. Other parameters keep their encoding.
     pub fn url(&self, url: &Url) -> Url {
         let mut result = url.clone();
         if !self.query.is_empty() {
@@ -66,12 +67,12 @@ impl Credentials {
 }
 
 impl CredentialsError {
-    /// Whether a retry can succeed without a configuration change.
+    /// Returns whether a retry can succeed without a configuration change.
     pub fn is_transient(&self) -> bool {
         self.is_transient
     }
 
-    /// The failure of the step. The action was not performed.
+    /// Returns the step failure, which reports that the action was not performed.
     pub fn failure(&self) -> Failure {
         const CODE: &str = "CREDENTIALS_UNAVAILABLE";
         if self.is_transient {
@@ -84,7 +85,7 @@ impl CredentialsError {
 
 impl From<Unusable> for CredentialsError {
     fn from(error: Unusable) -> Self {
-        // A file can be missing or incomplete while it is rotated.
+        // A file can be missing or incomplete during rotation.
         Self {
             message: error.to_string(),
             is_transient: true,
@@ -130,7 +131,7 @@ impl Source {
         Ok(credentials)
     }
 
-    /// Only OAuth tokens are cached. Files are read for every request.
+    /// Invalidates a rejected OAuth token. Nothing else is cached, because files are read for every request.
     pub fn rejected(&self, credentials: &Credentials) {
         let header = credentials.headers.get(AUTHORIZATION);
         let token = header.and_then(|it| it.to_str().ok()?.strip_prefix("Bearer "));
@@ -156,8 +157,8 @@ impl Source {
         Ok(credentials)
     }
 
-    /// A user name next to a secret password is not masked: it is often an account id that every response
-    /// contains.
+    /// Returns `user:password` and registers the secrets for masking. A user name with a secret password is not
+    /// masked, because it is often an account ID that appears in every response.
     fn user_and_password(&self, basic: &Basic) -> Result<String, Unusable> {
         let username = basic.username.resolved()?;
         let password = basic.password.as_ref().map(Setting::resolved).transpose()?;
