@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Checks the browser console: its types, its logic, that what is built is what is committed, and a walk in Chromium.
+"""Checks the web console: types, unit tests, that the committed build is current, and end-to-end tests in Chromium.
 
-Works on a copy in a temporary folder, and starts `controlplane up` there on free ports. Chromium is taken from
-PATH, and root gets it from Debian where it is missing. Ends only what it started. Exit code 0: all of it holds; 1:
-something does not; 2: it cannot be checked here.
+Works on a copy in a temporary directory, and starts `controlplane up` there on free ports. Uses Chromium from PATH;
+when run as root, installs it from Debian if it is missing. Stops only the processes that it started. Exit codes:
+0 if all checks pass, 1 if a check fails, 2 if the checks cannot run on this machine.
 """
 
 import argparse
@@ -29,7 +29,7 @@ from check import Failed, Processes, environment, expect, node, run_parts  # noq
 
 WITHIN_S = 420
 DIGEST = "sha256:" + "0" * 64
-# A skill that moves money. The walk approves none of its steps, so it needs no worker.
+# A skill that moves money. The browser test approves none of its steps, so it needs no worker.
 BANK = {
     "schemaVersion": "1.0.0",
     "skill": {"key": "walk.bank", "version": "1.0.0", "entryPoint": "nats:walk-bank"},
@@ -41,7 +41,7 @@ BANK = {
         "requiredCapabilities": [{"key": "control-plane.core"}, {"key": "control-plane.approval"}],
     },
     "metadata": {
-        "description": "Payments for the browser walk",
+        "description": "Payments for the browser test",
         "actions": {
             "pay": {
                 "description": "Pays a customer",
@@ -76,7 +76,7 @@ class Check:
         log = self.root / "run.log"
         process = self.processes.start(list(command), log, cwd=self.copy, env=self.env)
         code = self.processes.wait(process, WITHIN_S)
-        expect(code == 0, f"`{' '.join(command[:3])}` ends with {code}", log.read_text())
+        expect(code == 0, f"`{' '.join(command[:3])}` exited with code {code}", log.read_text())
 
     def install(self) -> None:
         shutil.copytree(CONSOLE, self.copy, ignore=shutil.ignore_patterns("node_modules"))
@@ -91,15 +91,15 @@ class Check:
         files = {path.relative_to(folder / "dist") for folder in (CONSOLE, self.copy)
                  for path in (folder / "dist").rglob("*") if path.is_file()}  # fmt: skip
         _, other, missing = filecmp.cmpfiles(CONSOLE / "dist", self.copy / "dist", map(str, files), shallow=False)
-        expect(not other + missing, f"`dist` is not built from `src`: {', '.join(other + missing)}",
-               "run `npm run build` in services/console, and commit what changes")  # fmt: skip
+        expect(not other + missing, f"`dist` is out of date with `src`: {', '.join(other + missing)}",
+               "run `npm run build` in services/console, and commit the result")  # fmt: skip
 
     def provider(self) -> Path:
-        """Starts an identity provider on this machine, and returns the file that lets its person in."""
+        """Starts a local identity provider, and returns the configuration file that grants its user access."""
         log, file = self.root / "provider.log", self.root / "providers.json"
         command = ["node", "e2e/provider.mjs", "--file", str(file)]
         provider = self.processes.start(command, log, cwd=self.copy, env=self.env)
-        self.processes.until(provider, log, "Maria signs in at")
+        self.processes.until(provider, log, "Identity provider listening at")
         return file
 
     def install_bank(self) -> None:
@@ -114,9 +114,9 @@ class Check:
         log = self.root / "up.log"
         command = ["controlplane", "up", "--listen", "127.0.0.1:0"]
         up = self.processes.start(command, log, cwd=self.root, env=env)
-        self.processes.until(up, log, "Ctrl-C stops it.")
+        self.processes.until(up, log, "Ctrl-C")
         links = re.findall(r"http\S+/sign-in#code=\S+", log.read_text())
-        expect(links, "`up` prints no link to sign in with", log.read_text())
+        expect(links, "`up` did not print a sign-in link", log.read_text())
         context = json.loads((self.root / ".control-plane" / "context.json").read_text())
         tokens = {name: identity["token"] for name, identity in context["identities"].items()}
         self.install_bank()
@@ -126,18 +126,18 @@ class Check:
 
 
 def child(parent: int, name: str) -> int:
-    """The process of a service that `up` has started."""
+    """Returns the process ID of a service that `up` started."""
     for process in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             status, command = (process / "status").read_text(), (process / "cmdline").read_bytes()
             if f"\nPPid:\t{parent}\n" in status and command.split(b"\0")[0] == name.encode():
                 return int(process.name)
-    raise Failed(f"`up` has no process `{name}`")
+    raise Failed(f"`up` has no child process named `{name}`")
 
 
 def has_chromium() -> bool:
     if not shutil.which("chromium") and os.geteuid() == 0 and shutil.which("apt-get"):
-        # The pages are laid out with the widths of a usual font.
+        # The layout checks depend on the metrics of a common font.
         packages = ["chromium", "fonts-liberation"]
         for command in (["update"], ["install", "--yes", "--no-install-recommends", *packages]):
             subprocess.run(["apt-get", "--quiet", *command], capture_output=True, check=False)
@@ -147,8 +147,8 @@ def has_chromium() -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
-        help="where `controlplane` is (default: target/debug)")  # fmt: skip
-    parser.add_argument("--pictures", type=Path, metavar="DIR", help="keep the pictures of every page here")
+        help="directory that contains `controlplane` (default: target/debug)")  # fmt: skip
+    parser.add_argument("--pictures", type=Path, metavar="DIR", help="save a screenshot of every page here")
     options = parser.parse_args()
     if not node("the console"):
         print("install Node.js to check the console", file=sys.stderr)
@@ -160,10 +160,10 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="console-") as root:
         check = Check(options.binaries.resolve(), pictures, Path(root).resolve())
         parts: list[tuple[str, Callable[[], None]]] = [
-            ("its tools are installed", check.install),
-            ("types, lint and logic hold", check.source),
-            ("what is committed is what is built", check.built),
-            ("an approver walks through all of it", check.walk),
+            ("dependencies install", check.install),
+            ("type checks, lint and unit tests pass", check.source),
+            ("the committed build is up to date", check.built),
+            ("end-to-end browser tests pass", check.walk),
         ]
         return 0 if run_parts(parts, check.processes) else 1
 

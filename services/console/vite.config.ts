@@ -7,14 +7,14 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     rollupOptions: {
       output: {
-        // The server sends a tag with each file, so names need no hash and changes stay readable.
+        // The server sends an ETag with each file, so file names need no hash and diffs stay readable.
         entryFileNames: 'assets/console.js',
         assetFileNames: 'assets/console[extname]',
       },
     },
   },
   server: {
-    // `CONSOLE_SERVER` names a running control plane. It sees its own address as the origin.
+    // `CONSOLE_SERVER` is the URL of a running control plane, which sees its own address as the origin.
     proxy: Object.fromEntries(
       ['/v1', '/session'].map((path) => [
         path,

@@ -1,11 +1,11 @@
-// Walks through the console in a browser, as an approver does, against a running control plane:
+// Tests the console end to end in a browser, as an approver, against a running control plane:
 //
 //   node e2e/console.mjs --link LINK --submitter TOKEN [--out DIR]
 //   node e2e/console.mjs --url URL --token TOKEN --submitter TOKEN [--out DIR]
 //
-// `--link` is a link that signs an approver in; the submitter asks for what is voted on. `--operator` is the token
-// of somebody who may retry, and `--projector` the process that is killed once. Where people can sign in at an
-// identity provider, it is that of `provider.mjs`. Pictures of every page go to `--out`. `chromium` is taken from
+// `--link` is an approver's sign-in link. The submitter creates the requests to vote on. `--operator` is the token
+// of a user who can retry, and `--projector` is the ID of a process to kill once. If the server has an identity
+// provider, it must be `provider.mjs`. Screenshots of every page are written to `--out`. `chromium` must be on
 // PATH. `--payment` is an installed action that moves money. `--dist DIR` serves the scripts and styles of a local
 // build instead of those embedded in the server.
 
@@ -31,8 +31,8 @@ const { values: options } = parseArgs({
   },
 });
 const base = new URL(options.link ?? options.url ?? 'http://127.0.0.1:8080').origin;
-assert(options.link || options.token, 'name an approver with --link or --token');
-assert(options.submitter, 'name a submitter with --submitter');
+assert(options.link || options.token, 'specify an approver with --link or --token');
+assert(options.submitter, 'specify a submitter with --submitter');
 mkdirSync(options.out, { recursive: true });
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -57,13 +57,14 @@ const context = await newContext({ viewport: { width: 1440, height: 900 }, color
 const own = await context.newPage();
 const page = own;
 page.setDefaultTimeout(20_000);
-const complaints = [];
+const browserErrors = [];
 for (const kind of ['console', 'pageerror']) {
-  page.on(kind, (said) => {
-    const text = kind === 'console' ? said.text() : said.message;
-    // Browsers report each answer that is an error, and some of these are expected.
-    if (kind === 'console' && (said.type() !== 'error' || text.startsWith('Failed to load resource'))) return;
-    complaints.push(text);
+  page.on(kind, (message) => {
+    const text = kind === 'console' ? message.text() : message.message;
+    // Browsers log every error response, and some of those are expected.
+    if (kind === 'console' && (message.type() !== 'error' || text.startsWith('Failed to load resource')))
+      return;
+    browserErrors.push(text);
   });
 }
 
@@ -72,8 +73,8 @@ const GREETING = [
   { id: 'part', uses: 'core.echo/echo', needs: ['greet'], with: { message: 'Goodbye' } },
 ];
 
-/** Asks for something: for two steps that people have to approve, if nothing else is named. */
-async function ask(text, steps = GREETING, more = { mode: 'assist' }) {
+/** Submits an intent. By default it has two steps that require approval. */
+async function submit(text, steps = GREETING, more = { mode: 'assist' }) {
   const response = await fetch(`${base}/v1/intents`, {
     method: 'POST',
     headers: { Authorization: `Bearer ${options.submitter}`, 'Content-Type': 'application/json' },
@@ -84,16 +85,16 @@ async function ask(text, steps = GREETING, more = { mode: 'assist' }) {
       ...more,
     }),
   });
-  const answer = await response.json();
-  assert(response.ok, JSON.stringify(answer));
-  return answer.executionId;
+  const result = await response.json();
+  assert(response.ok, JSON.stringify(result));
+  return result.executionId;
 }
 
 const PHONE = { width: 390, height: 844 };
 const DESK = { width: 1440, height: 900 };
 
-/** Looks for barriers, and takes pictures of the page in both themes and on a phone. */
-async function look(name, page = own) {
+/** Runs accessibility checks and takes screenshots in both themes, at desktop and phone sizes. */
+async function checkPage(name, page = own) {
   for (const colorScheme of ['light', 'dark']) {
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
     for (const [device, size] of Object.entries({ desk: DESK, phone: PHONE })) {
@@ -101,15 +102,15 @@ async function look(name, page = own) {
       const isWide = await page.evaluate(
         () => document.documentElement.scrollWidth > document.documentElement.clientWidth,
       );
-      assert(!isWide, `${name} is wider than a ${device}`);
+      assert(!isWide, `${name} overflows the ${device} viewport`);
       await page.screenshot({ path: `${options.out}/${name}-${colorScheme}-${device}.png` });
-      // Only colours differ between the themes, and they are the same on phones.
+      // The themes differ only in color, and the colors are the same on phones.
       if (colorScheme === 'dark' && device === 'phone') continue;
       await page.evaluate(axe);
       const { violations } = await page.evaluate(() => window.axe.run());
       const serious = violations.filter(({ impact }) => impact === 'serious' || impact === 'critical');
-      const words = serious.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join('\n  ')}`);
-      assert.equal(serious.length, 0, `${name}, ${colorScheme}, ${device}\n${words.join('\n')}`);
+      const details = serious.map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join('\n  ')}`);
+      assert.equal(serious.length, 0, `${name}, ${colorScheme}, ${device}\n${details.join('\n')}`);
     }
   }
   await page.emulateMedia({ colorScheme: 'light', reducedMotion: 'reduce' });
@@ -123,8 +124,8 @@ const executions = () => page.getByRole('table', { name: 'Executions' });
 let workspace;
 let approved;
 
-/** Another browser, with a page of the console. */
-async function visitor(path, token) {
+/** Opens a console page in a separate browser context. */
+async function openInNewContext(path, token) {
   const other = await newContext({ viewport: DESK });
   if (token) await other.addCookies([{ name: 'control-plane', value: token, url: base }]);
   const opened = await other.newPage();
@@ -133,21 +134,21 @@ async function visitor(path, token) {
   return opened;
 }
 
-/** Signs in at the identity provider, and lands on the page that was wanted. */
+/** Signs in through the identity provider and waits for the redirect to `path`. */
 async function signInAtProvider(path) {
-  const maria = await visitor(path);
-  await maria.getByRole('link', { name: 'Sign in with your organisation' }).click();
+  const maria = await openInNewContext(path);
+  await maria.getByRole('link', { name: 'Sign in with your organization' }).click();
   await maria.getByRole('link', { name: 'Continue as Maria' }).click();
   await maria.waitForURL(`${base}${path}`);
   return maria;
 }
 
-const story = {
+const scenarios = {
   async 'sign in'() {
     await page.goto(`${base}/approvals`);
     await page.waitForURL('**/sign-in?next=%2Fapprovals');
     await page.getByText('Access token', { exact: false }).first().waitFor();
-    await look('sign-in');
+    await checkPage('sign-in');
     if (options.link) {
       await page.goto(options.link);
     } else {
@@ -159,16 +160,16 @@ const story = {
       await goTo('Executions');
     }
     await heading('Executions').waitFor();
-    assert(!page.url().includes('code='), 'the code stays in the address');
+    assert(!page.url().includes('code='), 'the sign-in code remains in the URL');
     ({ workspace } = await (await context.request.get(`${base}/v1/me`)).json());
   },
 
   async 'watch an execution go live'() {
-    await page.getByRole('table').or(page.getByText('Nothing was asked for yet')).first().waitFor();
+    await page.getByRole('table').or(page.getByText('No executions yet')).first().waitFor();
     const first = page.getByRole('row').nth(1);
     const before = (await first.count()) ? await first.textContent() : undefined;
     const text = `Greet the first guest ${run}`;
-    approved = await ask(text);
+    approved = await submit(text);
     if (before !== undefined) {
       const fresh = page.getByRole('button', { name: / new$/ });
       await fresh.waitFor();
@@ -180,20 +181,20 @@ const story = {
       await fresh.click();
     }
     const row = page.getByRole('row', { name: text });
-    await row.getByRole('button', { name: 'Waits for approval' }).click();
+    await row.getByRole('button', { name: 'Awaiting approval' }).click();
     await executions().getByText(/greet/).first().waitFor();
-    await look('executions');
+    await checkPage('executions');
     await row.getByRole('link').click();
     await heading(text).waitFor();
-    await sentence.getByText(/wait.+ to decide on greet/).waitFor();
-    await look('execution-waiting');
+    await sentence.getByText(/wait.+ to review greet/).waitFor();
+    await checkPage('execution-waiting');
   },
 
   async 'approve a step, once'() {
     await page.getByRole('button', { name: 'Approve', exact: true }).click();
     await page.getByLabel('Note').fill('A fine greeting');
-    await page.getByRole('button', { name: 'Approve exactly this' }).dblclick();
-    await sentence.getByText(/to decide on part/).waitFor();
+    await page.getByRole('button', { name: 'Confirm approval' }).dblclick();
+    await sentence.getByText(/to review part/).waitFor();
     const trace = await context.request.get(`${base}/v1/executions/${approved}/trace`);
     const votes = (await trace.json()).entries.filter(({ event }) => event === 'execution.approved');
     assert.equal(votes.length, 1, 'a double click voted twice');
@@ -201,7 +202,7 @@ const story = {
 
   async 'reject a request, seen in two windows'() {
     const text = `Greet the second guest ${run}`;
-    await ask(text);
+    await submit(text);
     await goTo('Approvals');
     await heading('Approvals').waitFor();
     const request = page.getByRole('article').filter({ hasText: text });
@@ -210,22 +211,22 @@ const story = {
     await other.goto(`${base}/approvals`);
     const elsewhere = other.getByRole('article').filter({ hasText: text });
     await elsewhere.getByRole('button', { name: 'Approve' }).click();
-    await look('approvals');
+    await checkPage('approvals');
     await request.getByRole('button', { name: 'Reject' }).click();
     await request.getByLabel('Reason').fill('Guests are greeted by people');
-    await request.getByRole('button', { name: 'Reject, and end the run' }).click();
-    await request.getByText('You rejected this.').waitFor();
-    await elsewhere.getByText(/rejected this|was decided/).waitFor();
+    await request.getByRole('button', { name: 'Reject and stop run' }).click();
+    await request.getByText('You rejected this step.').waitFor();
+    await elsewhere.getByText(/rejected this|already been decided/).waitFor();
     await other.close();
   },
 
-  async 'decide at the same moment in two browsers'() {
+  async 'vote concurrently in two browsers'() {
     const { methods } = await (await context.request.get(`${base}/session`)).json();
     if (!methods.includes('oidc')) return 'no identity provider';
     const maria = await signInAtProvider('/approvals?all=1');
     const text = `Greet the third guest ${run}`;
-    const id = await ask(text);
-    // If the approval comes first, the next step soon waits under the same text.
+    const id = await submit(text);
+    // If the approval wins the race, the next step soon appears with the same text.
     const requestIn = (one) =>
       one
         .getByRole('article')
@@ -237,13 +238,13 @@ const story = {
       if (choice === 'Reject') await request.getByLabel('Reason').fill('Not this one');
       return request.getByRole('button', { name: confirm });
     };
-    const approve = await choose(page, 'Approve', 'Approve exactly this');
-    const reject = await choose(maria, 'Reject', 'Reject, and end the run');
+    const approve = await choose(page, 'Approve', 'Confirm approval');
+    const reject = await choose(maria, 'Reject', 'Reject and stop run');
     await Promise.all([approve.click(), reject.click()]);
-    // Whoever came second is told what became of it, and nobody is left with a button.
+    // The slower voter sees the outcome, and the vote buttons disappear for both.
     for (const one of [page, maria]) {
       await requestIn(one)
-        .getByRole('button', { name: /^(Approve|Reject)/ })
+        .getByRole('button', { name: /^(Approve|Confirm approval|Reject)/ })
         .first()
         .waitFor({ state: 'detached' });
     }
@@ -254,7 +255,7 @@ const story = {
     assert(votes.length === 1 || votes.at(-1).event === 'execution.rejected', JSON.stringify(votes));
     await maria.locator('.who summary').click();
     await maria.getByRole('button', { name: 'Sign out' }).click();
-    await maria.getByRole('link', { name: 'Sign in with your organisation' }).waitFor();
+    await maria.getByRole('link', { name: 'Sign in with your organization' }).waitFor();
     assert.equal((await maria.context().request.get(`${base}/v1/me`)).status(), 401);
     await maria.context().close();
   },
@@ -263,87 +264,87 @@ const story = {
     const article = page.getByRole('article').filter({ hasText: `first guest ${run}` });
     await article.getByRole('checkbox').check();
     await page
-      .getByRole('region', { name: 'Selected requests' })
+      .getByRole('region', { name: 'Selected approvals' })
       .getByRole('button', { name: 'Approve' })
       .click();
-    await page.getByRole('dialog').getByRole('button', { name: 'Approve 1' }).click();
-    await page.getByRole('heading', { name: '1 of 1 votes counted' }).waitFor();
+    await page.getByRole('dialog').getByRole('button', { name: 'Approve 1 step' }).click();
+    await page.getByRole('heading', { name: '1 of 1 votes recorded' }).waitFor();
     await page.getByRole('button', { name: 'Done' }).click();
   },
 
-  ...paymentSteps({ page, base, run, action: options.payment, ask, look, signInAtProvider }),
+  ...paymentSteps({ page, base, run, action: options.payment, submit, checkPage, signInAtProvider }),
 
   async 'slide through a trace'() {
     await page.goto(`${base}/executions/${approved}`);
-    await sentence.getByText(/completed in .+, with the approval of/).waitFor();
+    await sentence.getByText(/completed in .+, approved by/).waitFor();
     const slider = page.getByRole('slider');
     await slider.focus();
     await page.keyboard.press('Home');
-    await sentence.getByText('a plan is being made').waitFor();
+    await sentence.getByText('creating a plan').waitFor();
     await page.waitForURL('**version=1');
-    for (let moves = 0; !(await sentence.textContent()).includes('decide on greet'); moves += 1) {
+    for (let moves = 0; !(await sentence.textContent()).includes('to review greet'); moves += 1) {
       assert(moves < 20, 'the slider never shows the first wait');
       await page.keyboard.press('ArrowRight');
     }
-    await look('execution-past');
-    // The address alone leads to the same moment.
+    await checkPage('execution-past');
+    // The URL alone restores the same point in the history.
     await page.reload();
-    await sentence.getByText('decide on greet').waitFor();
-    await page.getByRole('button', { name: /^Back to/ }).click();
+    await sentence.getByText('to review greet').waitFor();
+    await page.getByRole('button', { name: /^Show (current|final) state$/ }).click();
     await sentence.getByText(/completed in/).waitFor();
-    await look('execution-completed');
+    await checkPage('execution-completed');
   },
 
-  async 'retry ten that fit a filter'() {
+  async 'retry ten executions that match a filter'() {
     if (!options.operator) return 'no operator';
     const text = `Wait in vain ${run}`;
     const steps = [{ id: 'wait', uses: 'core.wait/wait', with: { ms: 600_000 } }];
     const deadlineAt = new Date(Date.now() + 3000).toISOString();
-    const ten = Array.from({ length: 10 }, (_, at) => ask(`${text}, ${at}`, steps, { deadlineAt }));
+    const ten = Array.from({ length: 10 }, (_, at) => submit(`${text}, ${at}`, steps, { deadlineAt }));
     await Promise.all(ten);
-    const operator = await visitor(`/executions?text=${encodeURIComponent(text)}`, options.operator);
+    const operator = await openInNewContext(`/executions?text=${encodeURIComponent(text)}`, options.operator);
     await operator.getByRole('link', { name: /^Failed or stopped 10$/ }).click();
     await operator.getByText('10 of 10').waitFor();
-    await operator.getByLabel('Select all that are shown').check();
+    await operator.getByLabel('Select all loaded executions').check();
     await operator.getByRole('button', { name: 'Retry…' }).click();
     await operator.getByRole('heading', { name: 'Retry 10 executions?' }).waitFor();
     await operator.getByLabel('Reason').fill('Patience');
-    await operator.getByRole('button', { name: 'Retry 10' }).click();
+    await operator.getByRole('button', { name: 'Retry 10 executions' }).click();
     await operator.getByRole('heading', { name: '10 of 10 retried' }).waitFor();
     await operator.getByRole('button', { name: 'Done' }).click();
     await operator.context().close();
   },
 
-  async 'say what became of a step'() {
+  async 'resolve a step'() {
     if (!options.operator) return 'no operator';
     const steps = [{ id: 'wait', uses: 'core.wait/wait', with: { ms: 600_000 } }];
     const deadlineAt = new Date(Date.now() + 2000).toISOString();
-    const id = await ask(`Wait for nobody ${run}`, steps, { deadlineAt });
-    const operator = await visitor(`/executions/${id}`, options.operator);
-    await operator.getByRole('button', { name: 'Say what became of it…' }).click();
+    const id = await submit(`Wait for nobody ${run}`, steps, { deadlineAt });
+    const operator = await openInNewContext(`/executions/${id}`, options.operator);
+    await operator.getByRole('button', { name: 'Resolve step…' }).click();
     const dialog = operator.getByRole('dialog');
-    await dialog.getByLabel('It was done').check();
-    await dialog.getByLabel('Its output, as JSON').fill('{ "waitedMs": ');
-    await dialog.getByLabel('How you know').fill('I was there');
-    const send = dialog.getByRole('button', { name: 'Record it, and go on' });
+    await dialog.getByLabel('Mark as done').check();
+    await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": ');
+    await dialog.getByLabel('How you verified the outcome').fill('I was there');
+    const send = dialog.getByRole('button', { name: 'Resolve and continue' });
     await send.click();
-    await dialog.getByText('The output is not JSON').waitFor();
-    await dialog.getByLabel('Its output, as JSON').fill('{ "waitedMs": "long" }');
+    await dialog.getByText('The output is not valid JSON').waitFor();
+    await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": "long" }');
     await send.click();
     await dialog.getByText('/output/waitedMs').waitFor();
-    await look('resolve', operator);
-    await dialog.getByLabel('Its output, as JSON').fill('{ "waitedMs": 7 }');
+    await checkPage('resolve', operator);
+    await dialog.getByLabel('Output (JSON)').fill('{ "waitedMs": 7 }');
     await send.click();
     await operator
       .locator('.verdict p')
       .getByText(/completed/i)
       .first()
       .waitFor();
-    await operator.getByText('said that it was done').waitFor();
+    await operator.getByText('resolved the step as done').waitFor();
     await operator.context().close();
   },
 
-  async 'have nine tabs live over one connection'() {
+  async 'share one connection between nine tabs'() {
     const tabs = [];
     for (let tab = 0; tab < 8; tab += 1) {
       const opened = await context.newPage();
@@ -352,8 +353,8 @@ const story = {
       tabs.push(opened);
     }
     const text = `Greet the fourth guest ${run}`;
-    await ask(text);
-    // The first one read for all. Another goes on where it stopped.
+    await submit(text);
+    // The first tab reads the feed for all tabs. Another tab resumes from its position.
     await tabs.shift().close();
     for (const tab of tabs) {
       await tab.getByRole('button', { name: / new$/ }).click();
@@ -366,15 +367,15 @@ const story = {
     await goTo('Skills');
     await page.getByRole('link', { name: /^echo/ }).click();
     await page.getByRole('heading', { name: 'Inputs' }).waitFor();
-    await look('skills');
+    await checkPage('skills');
     await goTo('Policies');
-    await page.getByText('Decides now').waitFor();
+    await page.getByText('Active', { exact: true }).waitFor();
     await page.getByText('@id').first().waitFor();
-    await look('policies');
-    await page.getByRole('link', { name: 'Try a change…' }).click();
-    await page.getByRole('button', { name: 'Judge history' }).click();
-    await page.getByText('Judged again').waitFor();
-    await look('policies-what-if');
+    await checkPage('policies');
+    await page.getByRole('link', { name: 'Simulate changes…' }).click();
+    await page.getByRole('button', { name: 'Run simulation' }).click();
+    await page.getByText('Evaluated', { exact: true }).waitFor();
+    await checkPage('policies-what-if');
     await goTo('Incidents');
     await heading('Incidents').waitFor();
     await page
@@ -382,17 +383,17 @@ const story = {
       .or(page.locator('.incidents li'))
       .first()
       .waitFor();
-    await look('incidents');
+    await checkPage('incidents');
     const { grants } = await (await context.request.get(`${base}/v1/me`)).json();
     if (grants.includes('trace.read')) {
       await goTo('Log');
       await page.getByRole('listitem').filter({ hasText: 'intent.received' }).first().waitFor();
-      await look('log');
+      await checkPage('log');
     }
-    if (!options.operator) return 'no operator, so not their page';
-    const operator = await visitor('/health', options.operator);
+    if (!options.operator) return 'no operator, so the health page was skipped';
+    const operator = await openInNewContext('/health', options.operator);
     await operator.getByRole('heading', { name: 'projector' }).waitFor();
-    const hold = { scope: `actor:guest-${run}`, reason: 'It asks for everything twice' };
+    const hold = { scope: `actor:guest-${run}`, reason: 'Submits every request twice' };
     const headers = { Authorization: `Bearer ${options.operator}`, 'Content-Type': 'application/json' };
     const placed = await fetch(`${base}/v1/hold.place`, {
       method: 'POST',
@@ -401,17 +402,17 @@ const story = {
     });
     assert(placed.ok, await placed.text());
     await operator.getByText(hold.reason).waitFor();
-    await look('health', operator);
-    await operator.getByRole('button', { name: 'Lift…' }).click();
-    await operator.getByRole('button', { name: 'Lift it' }).click();
+    await checkPage('health', operator);
+    await operator.getByRole('button', { name: 'Lift hold…' }).click();
+    await operator.getByRole('dialog').getByRole('button', { name: 'Lift hold' }).click();
     await operator.getByText(hold.reason).waitFor({ state: 'detached' });
     await operator.context().close();
   },
 
-  async 'see what is scheduled, and disable it'() {
-    if (!options.operator) return 'nobody who may disable it';
+  async 'view and disable a schedule'() {
+    if (!options.operator) return 'no operator';
     const scheduleId = `greeting-${run}`;
-    const made = await fetch(`${base}/v1/schedule.create`, {
+    const created = await fetch(`${base}/v1/schedule.create`, {
       method: 'POST',
       headers: { Authorization: `Bearer ${options.submitter}`, 'Content-Type': 'application/json' },
       body: JSON.stringify({
@@ -422,13 +423,13 @@ const story = {
         draft: { steps: GREETING },
       }),
     });
-    assert(made.ok, await made.text());
-    const operator = await visitor('/schedules', options.operator);
+    assert(created.ok, await created.text());
+    const operator = await openInNewContext('/schedules', options.operator);
     const row = operator.getByRole('listitem').filter({ hasText: scheduleId });
-    await row.getByText('next').waitFor();
-    await look('schedules', operator);
-    await row.getByRole('button', { name: 'Disable…' }).click();
-    await operator.getByRole('button', { name: 'Disable it' }).click();
+    await row.getByText('next run').waitFor();
+    await checkPage('schedules', operator);
+    await row.getByRole('button', { name: 'Disable schedule…' }).click();
+    await operator.getByRole('dialog').getByRole('button', { name: 'Disable schedule' }).click();
     await row.waitFor({ state: 'detached' });
     await operator.context().close();
   },
@@ -452,29 +453,29 @@ const story = {
     await sentence.getByText('“Guests are greeted by people”').waitFor();
   },
 
-  async 'lose the connection, and find it again'() {
+  async 'reconnect after losing the connection'() {
     await goTo('Executions');
     await heading('Executions').waitFor();
     await context.setOffline(true);
     await goTo('Approvals');
     const banner = page.locator('.banner');
-    await banner.getByText('does not answer').waitFor();
+    await banner.getByText('is unreachable').waitFor();
     await page.screenshot({ path: `${options.out}/disconnected.png` });
     await context.setOffline(false);
     await banner.waitFor({ state: 'hidden' });
-    await page.getByRole('article').or(page.getByText('Nothing waits for you')).first().waitFor();
+    await page.getByRole('article').or(page.getByText('No pending approvals')).first().waitFor();
   },
 
-  async 'lose the projector, and go on'() {
+  async 'recover from a projector crash'() {
     if (!options.projector) return 'no process to kill';
     await goTo('Executions');
     await executions().waitFor();
     process.kill(Number(options.projector), 'SIGKILL');
     const text = `Greet the last guest ${run}`;
-    await ask(text);
+    await submit(text);
     const fresh = page.getByRole('button', { name: / new$/ });
     await fresh.click({ timeout: 60_000 });
-    await page.getByRole('row', { name: text }).getByText('Waits for approval').waitFor();
+    await page.getByRole('row', { name: text }).getByText('Awaiting approval').waitFor();
     await page.locator('.banner').waitFor({ state: 'hidden' });
   },
 
@@ -487,14 +488,14 @@ const story = {
 };
 
 try {
-  for (const [name, tell] of Object.entries(story)) {
-    const leftOut = await tell();
-    console.log(leftOut ? `--  ${name}: ${leftOut}` : `ok  ${name}`);
+  for (const [name, scenario] of Object.entries(scenarios)) {
+    const skipReason = await scenario();
+    console.log(skipReason ? `--  ${name}: ${skipReason}` : `ok  ${name}`);
   }
-  assert.deepEqual(complaints, [], 'the browser complained');
+  assert.deepEqual(browserErrors, [], 'the browser logged errors');
 } catch (error) {
   await page.screenshot({ path: `${options.out}/failure.png`, fullPage: true });
-  console.error(error.message, complaints);
+  console.error(error.message, browserErrors);
   process.exitCode = 1;
 } finally {
   await browser.close();

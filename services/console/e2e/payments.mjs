@@ -1,9 +1,9 @@
-// The steps of the browser walk that check what approvers see of a payment.
+// End-to-end steps that check how a payment is displayed to approvers.
 
 import assert from 'node:assert/strict';
 
 /** `action` is an installed action that moves money. It needs no worker, because no payment is approved. */
-export function paymentSteps({ page, base, run, action, ask, look, signInAtProvider }) {
+export function paymentSteps({ page, base, run, action, submit, checkPage, signInAtProvider }) {
   const text = `Refund two customers ${run}`;
   const pay = (id, to, amountMinor, currency) => ({ id, uses: action, with: { to, amountMinor, currency } });
   const card = (step) =>
@@ -13,18 +13,22 @@ export function paymentSteps({ page, base, run, action, ask, look, signInAtProvi
 
   const steps = {
     async 'see an amount in HUF and a comment before voting'() {
-      id = await ask(text, [pay('first', 'Bela', 1_250_000, 'HUF'), pay('second', 'Ann', 2450, 'EUR')], {});
+      id = await submit(
+        text,
+        [pay('first', 'Bela', 1_250_000, 'HUF'), pay('second', 'Ann', 2450, 'EUR')],
+        {},
+      );
       await page.goto(`${base}/approvals?execution=${id}`);
       await card('first').getByText('12500.00 HUF').waitFor();
       await card('first').getByRole('textbox', { name: 'Comment' }).fill('Was there a chargeback?');
-      await card('first').getByRole('button', { name: 'Comment' }).click();
+      await card('first').getByRole('button', { name: 'Add comment' }).click();
       await card('second').getByText('Was there a chargeback?').waitFor();
       await page.getByLabel('Select all').check();
-      await page.getByRole('button', { name: 'Approve…' }).click();
+      await page.getByRole('button', { name: 'Approve selected…' }).click();
       const dialog = page.getByRole('dialog');
       await dialog.getByText(/^Total:.*12500\.00 HUF/).waitFor();
       await dialog.getByText('Was there a chargeback?').first().waitFor();
-      await look('approvals-bulk');
+      await checkPage('approvals-bulk');
       await dialog.getByRole('button', { name: 'Back' }).click();
     },
 
@@ -40,10 +44,10 @@ export function paymentSteps({ page, base, run, action, ask, look, signInAtProvi
       await panel.getByText('2450.00 EUR').first().waitFor();
       await panel.getByRole('button', { name: 'Reject' }).waitFor();
       assert.equal(await approve(page).count(), 0, 'the corrector is offered Approve');
-      await look('execution-corrected');
+      await checkPage('execution-corrected');
       await page.goto(`${base}/approvals?execution=${id}&all=1`);
       await card('second').getByRole('row', { name: '/to Ann Zachary' }).waitFor();
-      await look('approvals-corrected');
+      await checkPage('approvals-corrected');
     },
 
     async 'follow a link to a step, before and after its decision'() {
@@ -60,7 +64,7 @@ export function paymentSteps({ page, base, run, action, ask, look, signInAtProvi
       await page.goto(`${base}${path}`);
       await page.getByRole('button', { name: 'Reject' }).click();
       await page.getByLabel('Reason').fill('Already refunded');
-      await page.getByRole('button', { name: 'Reject, and end the run' }).click();
+      await page.getByRole('button', { name: 'Reject and stop run' }).click();
       await page.getByText('Step second is no longer waiting for approval').waitFor();
     },
   };

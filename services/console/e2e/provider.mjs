@@ -1,8 +1,8 @@
-// An identity provider on this machine, at which one person signs in by a button:
+// A local identity provider at which one user signs in with a single click:
 //
 //   node e2e/provider.mjs --file FILE
 //
-// It writes `FILE`, which lets that person in as an approver of the workspace `demo`, and runs until it is ended.
+// Writes `FILE`, which makes that user an approver in the workspace `demo`, and runs until it is stopped.
 
 import { createHash, createSign, generateKeyPairSync, randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { parseArgs } from 'node:util';
 const { values: options } = parseArgs({ options: { file: { type: 'string' } } });
 const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
 const CLIENT = 'console';
-const asked = new Map();
+const pending = new Map();
 
 const encoded = (value) => Buffer.from(JSON.stringify(value)).toString('base64url');
 
@@ -33,7 +33,7 @@ const pages = {
   '/keys': () => ({ keys: [{ ...publicKey.export({ format: 'jwk' }), kid: 'one', use: 'sig' }] }),
   '/authorize': (query) => {
     const code = randomUUID();
-    asked.set(code, query);
+    pending.set(code, query);
     const back = new URL(query.get('redirect_uri'));
     back.searchParams.set('code', code);
     back.searchParams.set('state', query.get('state'));
@@ -41,12 +41,12 @@ const pages = {
     return `<!doctype html><html lang="en"><title>Sign in</title><h1>Acme</h1>${link}`;
   },
   '/token': (_, form) => {
-    const question = asked.get(form.get('code'));
-    asked.delete(form.get('code'));
+    const authorization = pending.get(form.get('code'));
+    pending.delete(form.get('code'));
     const challenge = createHash('sha256').update(form.get('code_verifier')).digest('base64url');
-    if (question?.get('code_challenge') !== challenge) return undefined;
+    if (authorization?.get('code_challenge') !== challenge) return undefined;
     return {
-      id_token: token({ aud: CLIENT, nonce: question.get('nonce') }),
+      id_token: token({ aud: CLIENT, nonce: authorization.get('nonce') }),
       access_token: token({ aud: 'control-plane', roles: ['approvers'] }),
     };
   },
@@ -56,10 +56,10 @@ const server = createServer(async (request, response) => {
   const url = new URL(request.url, 'http://provider');
   let body = '';
   for await (const part of request) body += part;
-  const answer = pages[url.pathname]?.(url.searchParams, new URLSearchParams(body));
-  const isPage = typeof answer === 'string';
-  response.writeHead(answer ? 200 : 400, { 'Content-Type': isPage ? 'text/html' : 'application/json' });
-  response.end(isPage ? answer : JSON.stringify(answer ?? { error: 'invalid_request' }));
+  const result = pages[url.pathname]?.(url.searchParams, new URLSearchParams(body));
+  const isPage = typeof result === 'string';
+  response.writeHead(result ? 200 : 400, { 'Content-Type': isPage ? 'text/html' : 'application/json' });
+  response.end(isPage ? result : JSON.stringify(result ?? { error: 'invalid_request' }));
 });
 await new Promise((resolve) => server.listen(0, '127.0.0.1', resolve));
 const issuer = `http://127.0.0.1:${server.address().port}`;
@@ -75,4 +75,4 @@ const provider = {
   signIn: { clientId: CLIENT },
 };
 writeFileSync(options.file, JSON.stringify({ providers: [provider] }));
-console.log(`Maria signs in at ${issuer}`);
+console.log(`Identity provider listening at ${issuer}`);

@@ -1,7 +1,7 @@
 import { render } from 'preact';
 import { useEffect } from 'preact/hooks';
 import './style.css';
-import { get, me, wordsOf } from './api/client';
+import { errorMessage, get, me } from './api/client';
 import type { Me } from './api/types';
 import { Approvals } from './pages/approvals';
 import { Execution } from './pages/execution';
@@ -10,12 +10,12 @@ import { Health } from './pages/health';
 import { Incidents } from './pages/incidents';
 import { Log } from './pages/log';
 import { Policies } from './pages/policies';
+import { PolicySimulation } from './pages/policy-simulation';
 import { Schedules } from './pages/schedules';
 import { SignIn } from './pages/sign-in';
 import { Skills } from './pages/skills';
-import { WhatIf } from './pages/what-if';
-import { Empty, Trouble, useLoad } from './parts/load';
-import { Safety } from './parts/safety';
+import { ErrorBoundary } from './parts/error-boundary';
+import { EmptyState, ErrorState, useLoad } from './parts/load';
 import { Shell } from './parts/shell';
 import { applyTheme } from './parts/theme';
 import { followLinks, go, useLocation } from './router';
@@ -37,12 +37,12 @@ function Console() {
   if (who)
     return (
       <Shell>
-        <Safety place={url.pathname}>{page(url)}</Safety>
+        <ErrorBoundary path={url.pathname}>{page(url)}</ErrorBoundary>
       </Shell>
     );
   return error && who !== null ? (
     <main class="alone">
-      <Trouble error={error} retry={reload} />
+      <ErrorState error={error} retry={reload} />
     </main>
   ) : null;
 }
@@ -58,7 +58,7 @@ function page(url: URL) {
     case 'skills':
       return <Skills />;
     case 'policies':
-      return url.searchParams.has('try') ? <WhatIf /> : <Policies />;
+      return url.searchParams.has('try') ? <PolicySimulation /> : <Policies />;
     case 'incidents':
       return <Incidents />;
     case 'schedules':
@@ -69,14 +69,14 @@ function page(url: URL) {
       return <Health />;
     default:
       return (
-        <Empty title="There is no such page">
-          <a href="/executions">Go to the executions</a>
-        </Empty>
+        <EmptyState title="Page not found">
+          <a href="/executions">View executions</a>
+        </EmptyState>
       );
   }
 }
 
-window.addEventListener('unhandledrejection', ({ reason }) => console.error(wordsOf(reason)));
+window.addEventListener('unhandledrejection', ({ reason }) => console.error(errorMessage(reason)));
 applyTheme();
 followLinks();
 render(<Console />, document.getElementById('console') as HTMLElement);

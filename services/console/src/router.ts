@@ -1,6 +1,6 @@
 import { Store, useStore } from './store';
 
-/** The address of the page, without the host. */
+/** The current URL, without the origin. */
 const here = new Store(current());
 
 function current(): string {
@@ -18,7 +18,7 @@ export function useLocation(): URL {
   return new URL(useStore(here), location.origin);
 }
 
-/** The address with other values in its query. `null` removes a name. */
+/** Returns the URL with updated query parameters. `null` removes a parameter. */
 export function withQuery(url: URL, changes: Record<string, string | null>): string {
   const next = new URL(url);
   for (const [name, value] of Object.entries(changes)) {
@@ -28,12 +28,12 @@ export function withQuery(url: URL, changes: Record<string, string | null>): str
   return next.pathname + next.search;
 }
 
-/** Changes the query in place, so that "back" leaves the page and not the filter. */
+/** Replaces the query in place, so that the Back button leaves the page instead of undoing a filter. */
 export function setQuery(changes: Record<string, string | null>) {
   go(withQuery(new URL(location.href), changes), 'replace');
 }
 
-/** Links to pages of the console open without loading it again. */
+/** Handles links to console pages without a full page load. */
 export function followLinks() {
   window.addEventListener('popstate', () => here.set(current()));
   document.addEventListener('click', (event) => {

@@ -1,43 +1,43 @@
 import { useEffect, useState } from 'preact/hooks';
 
-/** A value that several parts of the console show. */
+/** An observable value that several components share. */
 export class Store<T> {
-  private readonly readers = new Set<() => void>();
+  private readonly listeners = new Set<() => void>();
 
-  constructor(private held: T) {}
+  constructor(private current: T) {}
 
   get value(): T {
-    return this.held;
+    return this.current;
   }
 
   set(value: T) {
-    if (Object.is(value, this.held)) return;
-    this.held = value;
-    for (const reader of [...this.readers]) reader();
+    if (Object.is(value, this.current)) return;
+    this.current = value;
+    for (const listener of [...this.listeners]) listener();
   }
 
-  subscribe(reader: () => void): () => void {
-    this.readers.add(reader);
-    return () => this.readers.delete(reader);
+  subscribe(listener: () => void): () => void {
+    this.listeners.add(listener);
+    return () => this.listeners.delete(listener);
   }
 }
 
-/** Draws a component again whenever what it picks from the store changes. */
+/** Re-renders a component whenever the value that it selects from the store changes. */
 export function useStore<T, Part = T>(
   store: Store<T>,
-  pick: (value: T) => Part = (value) => value as never,
+  select: (value: T) => Part = (value) => value as never,
 ): Part {
-  const [, draw] = useState(0);
-  const part = pick(store.value);
+  const [, rerender] = useState(0);
+  const part = select(store.value);
   useEffect(() => {
     let shown = part;
     const compare = () => {
-      const next = pick(store.value);
+      const next = select(store.value);
       if (Object.is(next, shown)) return;
       shown = next;
-      draw((count) => count + 1);
+      rerender((count) => count + 1);
     };
-    // The store may have changed between the drawing and this effect.
+    // The store may have changed between the render and this effect.
     compare();
     return store.subscribe(compare);
   }, [store]);

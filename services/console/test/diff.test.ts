@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
 import { changesOf } from '../src/model/diff';
 
-const told = (before: string, after: string) =>
+const diff = (before: string, after: string) =>
   changesOf(before, after).map(
     ({ kind, text }) => ({ same: ' ', added: '+', removed: '-', skipped: '…' })[kind] + text,
   );
 
-test('tells what was added and removed, with a few lines around', () => {
+test('reports added and removed lines with context', () => {
   const before = 'a\nb\nc\nd\ne\nf\ng\nh\ni\nj\n';
-  expect(told(before, before)).toEqual([]);
-  expect(told(before, before.replace('f\n', 'F\nF2\n'))).toEqual([
+  expect(diff(before, before)).toEqual([]);
+  expect(diff(before, before.replace('f\n', 'F\nF2\n'))).toEqual([
     '…',
     ' c',
     ' d',
@@ -22,6 +22,6 @@ test('tells what was added and removed, with a few lines around', () => {
     ' i',
     '…',
   ]);
-  expect(told('', 'a\nb\n')).toEqual(['+a', '+b']);
-  expect(told('a\nb', '')).toEqual(['-a', '-b']);
+  expect(diff('', 'a\nb\n')).toEqual(['+a', '+b']);
+  expect(diff('a\nb', '')).toEqual(['-a', '-b']);
 });

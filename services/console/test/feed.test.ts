@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type Message, messageReader } from '../src/api/feed';
 
-test('reads messages however the stream is cut', () => {
+test('parses messages regardless of chunk boundaries', () => {
   const stream = ': hello\n\nid: p1\ndata: {"a":\ndata: 1}\n\n: quiet\nid: p2\n\r\n\n';
   const whole: Message[] = [];
   messageReader((message) => whole.push(message))(stream);

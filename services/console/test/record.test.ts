@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import type { ExecutionRecord, StepSummary } from '../src/api/types';
 import { budgetChange, budgetName } from '../src/model/budget';
 import { stateOfRecord } from '../src/model/history';
+import { sentence } from '../src/model/labels';
 import { resolutionChoices, retryResumesPlan, withRecord } from '../src/model/record';
-import { sentence } from '../src/model/words';
 
 const step: StepSummary = { id: 'pay', uses: 'bank', action: 'pay', status: 'waiting', attempts: 1 };
 const record: ExecutionRecord = {
@@ -22,7 +22,7 @@ test('the headline uses the current risk tier and names the awaited signal', () 
     steps: [{ ...step, awaitedSignal: 'delivered' }],
   };
   expect(sentence(withRecord(stateOfRecord(record), current), 0)).toBe(
-    'High risk: waits for the signal delivered.',
+    'High risk: waiting for the signal delivered.',
   );
 });
 

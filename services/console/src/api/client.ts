@@ -2,8 +2,8 @@ import { Store } from '../store';
 import { type Json, parseJson } from './json';
 import type { Finding, Me } from './types';
 
-/** A request that was refused or got no answer. `code` is stable; `UNREACHABLE` means no answer. */
-export class Problem extends Error {
+/** A request that was rejected or got no response. `code` is stable; `UNREACHABLE` means no response. */
+export class ApiError extends Error {
   constructor(
     readonly status: number,
     readonly code: string,
@@ -15,19 +15,19 @@ export class Problem extends Error {
   }
 }
 
-/** Whether the last request got an answer. */
+/** Whether the last request got a response. */
 export const reachable = new Store(true);
 
-/** The difference between the clock of the server and that of the browser, in milliseconds. */
+/** The server clock minus the browser clock, in milliseconds. */
 export const clockSkew = new Store(0);
 
-/** Who is signed in: `undefined` until it is known, and `null` if nobody is. */
+/** The signed-in principal: `undefined` while loading, and `null` when signed out. */
 export const me = new Store<Me | null | undefined>(undefined);
 
 export const may = (grant: string) => me.value?.grants.includes(grant) ?? false;
 
-/** The longest wait for a server that asks for patience. */
-const PATIENCE_SECONDS = 30;
+/** The longest `Retry-After` delay that the client waits for. */
+const MAX_RETRY_AFTER_SECONDS = 30;
 
 type Query = Record<string, string | number | boolean | string[] | null | undefined>;
 
@@ -45,12 +45,12 @@ export function get<T>(path: string, query?: Query, signal?: AbortSignal): Promi
   return request<T>('GET', address(path, query), undefined, signal);
 }
 
-/** Sends a command. The same request under the same `key` is carried out once. */
+/** Sends a command. Requests with the same idempotency `key` are executed once. */
 export function post<T>(path: string, body: object, key?: string): Promise<T> {
   return request<T>('POST', path, body, undefined, key);
 }
 
-/** A UUID. Browsers make them by themselves only for encrypted pages. */
+/** Returns a UUID. `crypto.randomUUID` is available only in secure contexts. */
 export function randomId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   const text = [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join('');
@@ -60,18 +60,18 @@ export function randomId(): string {
 export async function request<T>(
   method: string,
   path: string,
-  /** An object, or JSON that is written already. */
+  /** An object, or serialized JSON. */
   body?: object | string,
   signal?: AbortSignal,
   key?: string,
 ): Promise<T> {
-  const text = await textOf(method, path, body, signal, key);
+  const text = await requestText(method, path, body, signal, key);
   return (text ? parseJson(text) : undefined) as T;
 }
 
-/** Saves an answer as a file, byte for byte. */
+/** Saves a response to a file, byte for byte. */
 export async function download(path: string, name: string) {
-  const url = URL.createObjectURL(new Blob([await textOf('GET', path)], { type: 'application/json' }));
+  const url = URL.createObjectURL(new Blob([await requestText('GET', path)], { type: 'application/json' }));
   const anchor = document.createElement('a');
   anchor.href = url;
   anchor.download = name;
@@ -79,7 +79,7 @@ export async function download(path: string, name: string) {
   URL.revokeObjectURL(url);
 }
 
-async function textOf(
+async function requestText(
   method: string,
   path: string,
   body?: object | string,
@@ -94,58 +94,58 @@ async function textOf(
   if (body) options.body = typeof body === 'string' ? body : JSON.stringify(body);
   if (signal) options.signal = signal;
   for (;;) {
-    const response = await answered(path, options);
-    // A request that came too early was not carried out, so it can be sent again.
+    const response = await fetchResponse(path, options);
+    // A rate-limited request was not executed, so it is safe to retry.
     const wait = Number(response.headers.get('Retry-After') ?? 1);
-    if (response.status === 429 && wait <= PATIENCE_SECONDS) {
+    if (response.status === 429 && wait <= MAX_RETRY_AFTER_SECONDS) {
       await new Promise((resolve) => setTimeout(resolve, wait * 1000));
       signal?.throwIfAborted();
       continue;
     }
     const text = await response.text();
     if (response.ok) return text;
-    const problem = problemOf(response.status, text);
+    const apiError = parseError(response.status, text);
     if (response.status === 401 && path !== '/session') me.set(null);
-    throw problem;
+    throw apiError;
   }
 }
 
-async function answered(path: string, options: RequestInit): Promise<Response> {
+async function fetchResponse(path: string, options: RequestInit): Promise<Response> {
   let response: Response;
   try {
     response = await fetch(path, options);
   } catch (error) {
     if (options.signal?.aborted) throw error;
     reachable.set(false);
-    throw new Problem(0, 'UNREACHABLE', 'The control plane does not answer', '');
+    throw new ApiError(0, 'UNREACHABLE', 'The control plane is unreachable', '');
   }
   reachable.set(![502, 503].includes(response.status));
   const date = Date.parse(response.headers.get('Date') ?? '');
-  // The header counts whole seconds, so smaller differences say nothing.
+  // The header has a resolution of one second, so small differences are noise.
   const skew = date - Date.now();
   if (!Number.isNaN(skew)) clockSkew.set(Math.abs(skew) > 2000 ? skew : 0);
   return response;
 }
 
-function problemOf(status: number, text: string): Problem {
-  let members: Record<string, Json> = {};
+function parseError(status: number, text: string): ApiError {
+  let fields: Record<string, Json> = {};
   try {
-    members = (parseJson(text) ?? {}) as Record<string, Json>;
+    fields = (parseJson(text) ?? {}) as Record<string, Json>;
   } catch {
-    // Proxies answer in HTML.
+    // Proxies respond with HTML.
   }
-  const { code, title, detail, findings } = members;
-  return new Problem(
+  const { code, title, detail, findings } = fields;
+  return new ApiError(
     status,
     typeof code === 'string' ? code : `HTTP_${status}`,
-    typeof title === 'string' ? title : `the server answered ${status}`,
+    typeof title === 'string' ? title : `the server returned HTTP ${status}`,
     typeof detail === 'string' ? detail : '',
     (findings ?? []) as unknown as Finding[],
   );
 }
 
-/** What to say of a failure. */
-export function wordsOf(error: unknown): string {
-  if (error instanceof Problem) return error.detail ? `${error.title}: ${error.detail}` : error.title;
+/** Returns the message to display for an error. */
+export function errorMessage(error: unknown): string {
+  if (error instanceof ApiError) return error.detail ? `${error.title}: ${error.detail}` : error.title;
   return error instanceof Error ? error.message : String(error);
 }

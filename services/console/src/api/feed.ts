@@ -2,15 +2,15 @@ import { clockSkew, me, reachable } from './client';
 import { parseJson } from './json';
 import type { FeedEvent } from './types';
 
-/** The state of a live feed. `since` is when it began. */
-export interface Link {
+/** The connection state of a live feed. `since` is when it entered that state. */
+export interface ConnectionState {
   state: 'none' | 'opening' | 'live' | 'cut';
   since: number;
-  /** How many milliseconds the last event was old when it came. */
+  /** The age of the last event when it arrived, in milliseconds. */
   behind: number;
 }
 
-/** The server sends something every 15 seconds, so a longer silence means a dead connection. */
+/** The server sends a heartbeat every 15 seconds, so a longer silence means the connection is dead. */
 export const SILENCE_MS = 40_000;
 const RETRY_MS = [500, 1000, 2000, 4000, 8000, 15_000];
 
@@ -19,8 +19,8 @@ export interface Message {
   data?: string;
 }
 
-/** Cuts a stream of server-sent events into messages. Comments come as messages without data. */
-export function messageReader(take: (message: Message) => void): (text: string) => void {
+/** Splits a stream of server-sent events into messages. A comment becomes a message without data. */
+export function messageReader(onMessage: (message: Message) => void): (text: string) => void {
   let rest = '';
   let id: string | undefined;
   let data: string[] = [];
@@ -35,7 +35,7 @@ export function messageReader(take: (message: Message) => void): (text: string) 
           const message: Message = {};
           if (id !== undefined) message.id = id;
           if (data.length > 0) message.data = data.join('\n');
-          take(message);
+          onMessage(message);
         }
         [id, data, isStarted] = [undefined, [], false];
         continue;
@@ -51,8 +51,9 @@ export function messageReader(take: (message: Message) => void): (text: string) 
 }
 
 /**
- * Events that came together. `from` is where the reader was before, and `to` where it is now. Events stay text until
- * they are used: other tabs get them too, and parsed numbers would not keep all digits on the way.
+ * Events that arrived together. `from` and `to` are the feed positions before and after them. Events stay
+ * serialized until they are used, because they are forwarded to other tabs and parsed numbers would lose
+ * digits in transit.
  */
 export interface Batch {
   from: string | undefined;
@@ -64,33 +65,33 @@ export const eventOf = (text: string) => parseJson(text) as unknown as FeedEvent
 
 interface Options {
   after?: string | undefined;
-  take: (batch: Batch) => void;
-  /** The position that the feed begins at. */
+  onEvents: (batch: Batch) => void;
+  /** Called with the position at which the feed starts. */
   begin?: (position: string) => void;
-  tell?: (link: Link) => void;
+  onStateChange?: (link: ConnectionState) => void;
 }
 
 /**
- * Reads a live feed until the returned function is called. After a cut it goes on after the last event, so
- * nothing is missed. `fetch` is used because an `EventSource` hides why it was refused.
+ * Reads a live feed until the returned function is called. After a disconnect it resumes from the last event,
+ * so no event is missed. Uses `fetch` because `EventSource` does not expose why a request was rejected.
  */
-export function follow(path: string, { after, take, begin, tell: told }: Options): () => void {
+export function follow(path: string, { after, onEvents, begin, onStateChange }: Options): () => void {
   let position = after;
   let failures = 0;
   let isStopped = false;
   let connection: AbortController | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let link: Link = { state: 'opening', since: Date.now(), behind: 0 };
+  let link: ConnectionState = { state: 'opening', since: Date.now(), behind: 0 };
 
-  const tell = (state: Link['state'], behind = link.behind) => {
+  const setState = (state: ConnectionState['state'], behind = link.behind) => {
     if (state === link.state && behind === link.behind) return;
     link = { state, behind, since: state === link.state ? link.since : Date.now() };
-    told?.(link);
+    onStateChange?.(link);
   };
 
-  const again = () => {
-    // A feed that is opened again at once was no loss to the reader.
-    if (failures > 0) tell('cut');
+  const reconnect = () => {
+    // Do not report a disconnect if the first reconnect succeeds.
+    if (failures > 0) setState('cut');
     timer = setTimeout(run, RETRY_MS[Math.min(failures, RETRY_MS.length - 1)]);
     failures += 1;
   };
@@ -100,12 +101,12 @@ export function follow(path: string, { after, take, begin, tell: told }: Options
     const current = new AbortController();
     connection = current;
     let silence: ReturnType<typeof setTimeout> | undefined;
-    const heard = () => {
+    const resetTimeout = () => {
       clearTimeout(silence);
       silence = setTimeout(() => current.abort(), SILENCE_MS);
     };
     try {
-      heard();
+      resetTimeout();
       const headers: Record<string, string> = { Accept: 'text/event-stream' };
       if (position) headers['Last-Event-ID'] = position;
       const response = await fetch(path, { headers, signal: current.signal, credentials: 'same-origin' });
@@ -113,21 +114,21 @@ export function follow(path: string, { after, take, begin, tell: told }: Options
         me.set(null);
         return;
       }
-      // The position is of a log that is no longer there.
+      // The position belongs to a log that no longer exists.
       if (response.status === 400) position = undefined;
       if (response.status === 403) {
-        tell('none', 0);
+        setState('none', 0);
         return;
       }
       if (!response.ok || !response.body) throw new Error(String(response.status));
       failures = 0;
       reachable.set(true);
-      tell('live');
+      setState('live');
       let batch: Batch = { from: position, to: position, events: [] };
-      let isBegun = false;
+      let hasStarted = false;
       const read = messageReader(({ id, data }) => {
-        if (id && !isBegun) begin?.(id);
-        isBegun ||= id !== undefined;
+        if (id && !hasStarted) begin?.(id);
+        hasStarted ||= id !== undefined;
         if (id) batch.to = id;
         if (data !== undefined) batch.events.push(data);
       });
@@ -135,21 +136,21 @@ export function follow(path: string, { after, take, begin, tell: told }: Options
       for (;;) {
         const { done, value } = await reader.read();
         if (done) break;
-        heard();
+        resetTimeout();
         read(value);
         const last = batch.events.at(-1);
         const behind = last ? Date.now() + clockSkew.value - Date.parse(eventOf(last).time) : 0;
-        tell('live', Math.max(0, behind));
+        setState('live', Math.max(0, behind));
         position = batch.to;
-        take(batch);
+        onEvents(batch);
         batch = { from: position, to: position, events: [] };
       }
     } catch {
-      // The feed is opened again, whatever the reason.
+      // Reconnect after any error.
     } finally {
       clearTimeout(silence);
     }
-    if (connection === current && !isStopped) again();
+    if (connection === current && !isStopped) reconnect();
   };
 
   const online = () => {
@@ -159,7 +160,7 @@ export function follow(path: string, { after, take, begin, tell: told }: Options
   };
 
   window.addEventListener('online', online);
-  told?.(link);
+  onStateChange?.(link);
   run();
   return () => {
     isStopped = true;

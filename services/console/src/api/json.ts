@@ -1,5 +1,5 @@
-/** A number whose digits a double would change. It keeps the text that the server sent. */
-export class Digits {
+/** A number that would lose digits as a double. It keeps the text that the server sent. */
+export class ExactNumber {
   constructor(readonly source: string) {}
 
   toString(): string {
@@ -7,15 +7,15 @@ export class Digits {
   }
 }
 
-export type Json = null | boolean | number | string | Digits | Json[] | { [name: string]: Json };
-export type Members = { [name: string]: Json };
+export type Json = null | boolean | number | string | ExactNumber | Json[] | { [name: string]: Json };
+export type JsonObject = { [name: string]: Json };
 
-/** Numbers that may lose digits: long ones, exponents, and fractions that end in 0. */
-const RISKY = /[[:,]\s*-?(?:[\d.]{16}|[\d.]+[eE]|\d+\.\d*0\s*[,\]}])/;
+/** Matches numbers that may lose digits: long numbers, exponents, and fractions that end in 0. */
+const MAY_LOSE_DIGITS = /[[:,]\s*-?(?:[\d.]{16}|[\d.]+[eE]|\d+\.\d*0\s*[,\]}])/;
 
-/** Parses JSON without losing digits. Most answers have no risky number, and take the fast path. */
+/** Parses JSON without losing digits. Most responses contain no such number and take the fast path. */
 export function parseJson(text: string): Json {
-  return RISKY.test(text) ? new Parser(text).parse() : JSON.parse(text);
+  return MAY_LOSE_DIGITS.test(text) ? new Parser(text).parse() : JSON.parse(text);
 }
 
 class Parser {
@@ -40,40 +40,40 @@ class Parser {
       case '"':
         return this.string();
       case 't':
-        return this.word('true', true);
+        return this.literal('true', true);
       case 'f':
-        return this.word('false', false);
+        return this.literal('false', false);
       case 'n':
-        return this.word('null', null);
+        return this.literal('null', null);
       default:
         return this.number();
     }
   }
 
   private object(): Json {
-    const members: Members = {};
+    const fields: JsonObject = {};
     this.at += 1;
-    if (this.takes('}')) return members;
+    if (this.consume('}')) return fields;
     do {
       this.skip();
       const name = this.string();
-      if (!this.takes(':')) this.fail();
+      if (!this.consume(':')) this.fail();
       const value = this.value();
       // An assignment to `__proto__` would set the prototype.
-      if (name === '__proto__') Object.defineProperty(members, name, { value, enumerable: true });
-      else members[name] = value;
-    } while (this.takes(','));
-    if (!this.takes('}')) this.fail();
-    return members;
+      if (name === '__proto__') Object.defineProperty(fields, name, { value, enumerable: true });
+      else fields[name] = value;
+    } while (this.consume(','));
+    if (!this.consume('}')) this.fail();
+    return fields;
   }
 
   private list(): Json {
     const items: Json[] = [];
     this.at += 1;
-    if (this.takes(']')) return items;
+    if (this.consume(']')) return items;
     do items.push(this.value());
-    while (this.takes(','));
-    if (!this.takes(']')) this.fail();
+    while (this.consume(','));
+    if (!this.consume(']')) this.fail();
     return items;
   }
 
@@ -99,18 +99,18 @@ class Parser {
     if (source === undefined) return this.fail();
     this.at += source.length;
     const value = Number(source);
-    return String(value) === source ? value : new Digits(source);
+    return String(value) === source ? value : new ExactNumber(source);
   }
 
-  private word<T>(word: string, value: T): T {
-    if (!this.text.startsWith(word, this.at)) this.fail();
-    this.at += word.length;
+  private literal<T>(literal: string, value: T): T {
+    if (!this.text.startsWith(literal, this.at)) this.fail();
+    this.at += literal.length;
     return value;
   }
 
-  private takes(sign: string): boolean {
+  private consume(char: string): boolean {
     this.skip();
-    const found = this.text[this.at] === sign;
+    const found = this.text[this.at] === char;
     if (found) this.at += 1;
     return found;
   }
@@ -120,22 +120,22 @@ class Parser {
   }
 
   private fail(): never {
-    throw new SyntaxError(`not JSON at character ${this.at}`);
+    throw new SyntaxError(`invalid JSON at character ${this.at}`);
   }
 }
 
-/** Writes a value as JSON with indentation, and with every digit. */
+/** Serializes a value as indented JSON, preserving every digit. */
 export function printJson(value: Json, indent = ''): string {
   const inner = `${indent}  `;
-  if (value instanceof Digits) return value.source;
+  if (value instanceof ExactNumber) return value.source;
   if (Array.isArray(value)) {
     if (value.length === 0) return '[]';
     return `[\n${value.map((item) => inner + printJson(item, inner)).join(',\n')}\n${indent}]`;
   }
   if (value !== null && typeof value === 'object') {
-    const members = Object.entries(value);
-    if (members.length === 0) return '{}';
-    const lines = members.map(([name, item]) => `${inner}${JSON.stringify(name)}: ${printJson(item, inner)}`);
+    const fields = Object.entries(value);
+    if (fields.length === 0) return '{}';
+    const lines = fields.map(([name, item]) => `${inner}${JSON.stringify(name)}: ${printJson(item, inner)}`);
     return `{\n${lines.join(',\n')}\n${indent}}`;
   }
   return JSON.stringify(value);

@@ -1,5 +1,5 @@
-/** The members of the public API that the console reads. Optional ones may be missing in older servers. */
-import type { Digits, Json, Members } from './json';
+/** The fields of the public API that the console reads. Older servers may omit the optional ones. */
+import type { ExactNumber, Json, JsonObject } from './json';
 
 export type Status =
   | 'received'
@@ -90,7 +90,7 @@ export interface StepSummary {
   needs?: string[] | null;
   after?: string[] | null;
   when?: string | null;
-  /** The step that this one undoes if the run fails. */
+  /** The step that this step compensates if the run fails. */
   undoes?: string | null;
   skippedBecause?: string | null;
   votes?: { by: string; approves: boolean; at: string }[] | null;
@@ -140,7 +140,7 @@ export interface ExecutionRecord {
   verdict?: Verdict | null;
   version?: number | null;
   waitingFor?: WaitingFor[];
-  /** The holds that its steps wait for. */
+  /** The holds that block its steps. */
   held?: HeldSteps[] | null;
   comments?: Comment[] | null;
 }
@@ -151,7 +151,7 @@ export interface Comment {
   text: string;
 }
 
-/** A sentence about what an execution waits for, or how it ended. Older servers leave it out. */
+/** Describes what an execution is waiting for, or how it finished. Older servers omit it. */
 export interface Explanation {
   kind: string;
   text: string;
@@ -162,7 +162,7 @@ export interface Explanation {
   until?: string | null;
 }
 
-export interface ExecutionAnswer {
+export interface ExecutionResponse {
   execution: ExecutionRecord;
   explanation?: Explanation[] | null;
   values?: { stepId: string; inputs?: Json }[] | null;
@@ -183,7 +183,7 @@ export interface Incident {
   reason?: string | null;
 }
 
-/** Nothing new begins of what it covers: `all`, `skill:…`, `publisher:…` or `actor:…`. */
+/** Prevents new work from starting in its scope: `all`, `skill:…`, `publisher:…` or `actor:…`. */
 export interface Hold {
   scope: string;
   everywhere?: boolean;
@@ -192,7 +192,7 @@ export interface Hold {
   reason?: string | null;
 }
 
-/** An intent at set times. */
+/** An intent that is submitted on a recurring schedule. */
 export interface Schedule {
   scheduleId: string;
   cron: string;
@@ -261,12 +261,12 @@ export interface InputChange {
 }
 
 export interface EarlierEffect {
-  status: AlikeStep['status'];
+  status: SimilarStep['status'];
   at: string;
   amountText?: string | null;
 }
 
-export interface AlikeStep {
+export interface SimilarStep {
   executionId: string;
   stepId: string;
   since: string;
@@ -282,7 +282,7 @@ export interface ApprovalSummary {
   riskTier: RiskTier;
   action?: string | null;
   actorId?: string | null;
-  alike?: AlikeStep[];
+  alike?: SimilarStep[];
   callerDisconnectedAt?: string | null;
   /** Formatted by the server. The console never formats money. */
   amountText?: string | null;
@@ -308,8 +308,8 @@ export interface TraceEntry {
   service?: string | null;
   stepId?: string | null;
   hash?: string | null;
-  metadata?: Members | null;
-  payload?: Members | null;
+  metadata?: JsonObject | null;
+  payload?: JsonObject | null;
 }
 
 export interface DecidingPolicy {
@@ -341,11 +341,11 @@ export interface BundleSummary {
 export interface Bundle {
   policies?: Record<string, string>;
   schema?: string;
-  thresholds?: Record<string, number | Digits>;
+  thresholds?: Record<string, number | ExactNumber>;
   trust?: { publishers?: { id: string; provenances: string[]; keys: unknown[] }[] };
 }
 
-export interface Ruling {
+export interface StepVerdict {
   verdict: Verdict;
   tier: RiskTier;
 }
@@ -354,10 +354,10 @@ export interface ChangedVerdict {
   executionId: string;
   createdAt: string;
   change: 'looser' | 'stricter';
-  steps: Record<string, { was: Ruling; now: Ruling }>;
+  steps: Record<string, { was: StepVerdict; now: StepVerdict }>;
 }
 
-/** The verdicts of another bundle on the plans on record. */
+/** The verdicts that a candidate bundle returns for recorded plans. */
 export interface Simulation {
   hash: string;
   judged: number;
@@ -404,5 +404,5 @@ export interface FeedEvent {
   aggregateversion: string;
   eventhash?: string;
   status?: Status;
-  data: Members;
+  data: JsonObject;
 }

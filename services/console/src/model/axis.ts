@@ -1,13 +1,13 @@
 /**
- * The time axis of an execution. A step may run for milliseconds after a person thought for hours, and both
- * have to be visible. So each gap between two events is as wide as the logarithm of its length.
+ * The time axis of an execution. A step may run for milliseconds after waiting hours for approval, and both
+ * must be visible. The width of the gap between two events is therefore logarithmic in its duration.
  */
 export interface Axis {
-  /** The place of an instant, from 0 to 1. */
+  /** Returns the position of a timestamp, from 0 to 1. */
   at: (time: number) => number;
-  /** The index of the event that is nearest to a place. */
-  nearest: (place: number) => number;
-  /** The places of the events. */
+  /** Returns the index of the event nearest to a position. */
+  nearest: (position: number) => number;
+  /** The position of each event. */
   places: number[];
 }
 
@@ -16,7 +16,7 @@ export function axisOf(times: readonly number[], end: number): Axis {
   const marks = [0];
   for (let index = 1; index < ends.length; index += 1) {
     const gap = Math.max(0, (ends[index] ?? 0) - (ends[index - 1] ?? 0));
-    // Every event moves on a little, so that those of one instant can be told apart.
+    // Every event adds a minimum width, so that events with the same timestamp do not overlap.
     marks.push(
       (marks[index - 1] ?? 0) + (gap > 0 || index < times.length ? 0.12 + Math.log10(1 + gap / 20) : 0),
     );
@@ -31,16 +31,16 @@ export function axisOf(times: readonly number[], end: number): Axis {
     const [left, right] = [places[next - 1] ?? 0, places[next] ?? 1];
     return left + ((right - left) * (time - from)) / (to - from || 1);
   };
-  const nearest = (place: number) => {
-    const next = firstAfter(places, place);
+  const nearest = (position: number) => {
+    const next = firstAfter(places, position);
     const [before, after] = [Math.max(0, next - 1), Math.min(next, times.length - 1)];
-    const isBefore = place - (places[before] ?? 0) <= (places[after] ?? 1) - place;
+    const isBefore = position - (places[before] ?? 0) <= (places[after] ?? 1) - position;
     return Math.min(isBefore ? before : after, times.length - 1);
   };
   return { at, nearest, places: places.slice(0, times.length) };
 }
 
-/** The index of the first item above a value in a sorted list. */
+/** Returns the index of the first item greater than `value` in a sorted list. */
 function firstAfter(sorted: readonly number[], value: number): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {

@@ -1,5 +1,5 @@
 /** Display text for `budget.updated` events. They carry no `amountText`, so only step counts are shown. */
-import type { Members } from '../api/json';
+import type { JsonObject } from '../api/json';
 
 interface Reservation {
   executionId: string;
@@ -13,7 +13,7 @@ interface BudgetUpdate {
   reserved?: { count?: number };
 }
 
-export function budgetChange(data: Members): string {
+export function budgetChange(data: JsonObject): string {
   const { change, reserved } = data as BudgetUpdate;
   const what = change?.reserved
     ? `Budget reserved for ${change.reserved.stepId}`
@@ -26,7 +26,7 @@ export function budgetChange(data: Members): string {
   return count === undefined ? what : `${what}; ${count} ${count === 1 ? 'step' : 'steps'} reserved in total`;
 }
 
-export function budgetName(data: Members): string {
+export function budgetName(data: JsonObject): string {
   const { name = 'Budget', window } = data as BudgetUpdate;
   return window ? `${name} (${window})` : name;
 }

@@ -1,12 +1,12 @@
-/** A line of the comparison of two texts. */
+/** One line of a diff. */
 export interface Line {
   kind: 'same' | 'added' | 'removed' | 'skipped';
   text: string;
 }
 
-/** Lines around a change that are shown with it. */
-const AROUND = 3;
-/** Longer texts are told as replaced as a whole. The comparison takes the square of their length. */
+/** The number of context lines around a change. */
+const CONTEXT_LINES = 3;
+/** Longer inputs are reported as fully replaced, because the diff takes quadratic time. */
 const LINES_MAX = 3000;
 
 export function changesOf(before: string, after: string): Line[] {
@@ -15,16 +15,16 @@ export function changesOf(before: string, after: string): Line[] {
   while (start < Math.min(old.length, now.length) && old[start] === now[start]) start += 1;
   let end = 0;
   while (end < Math.min(old.length, now.length) - start && old.at(-1 - end) === now.at(-1 - end)) end += 1;
-  const middle = between(old.slice(start, old.length - end), now.slice(start, now.length - end));
+  const middle = diffLines(old.slice(start, old.length - end), now.slice(start, now.length - end));
   if (middle.length === 0) return [];
   const same = (text: string): Line => ({ kind: 'same', text });
-  return folded([...now.slice(0, start).map(same), ...middle, ...now.slice(now.length - end).map(same)]);
+  return collapse([...now.slice(0, start).map(same), ...middle, ...now.slice(now.length - end).map(same)]);
 }
 
 const linesOf = (text: string) => (text === '' ? [] : text.replace(/\n$/, '').split('\n'));
 
-/** The longest common part stays, and everything else was removed or added. */
-function between(old: string[], now: string[]): Line[] {
+/** Keeps the longest common subsequence, and marks all other lines as removed or added. */
+function diffLines(old: string[], now: string[]): Line[] {
   const removed = (text: string): Line => ({ kind: 'removed', text });
   const added = (text: string): Line => ({ kind: 'added', text });
   if (Math.max(old.length, now.length) > LINES_MAX) return [...old.map(removed), ...now.map(added)];
@@ -54,10 +54,10 @@ function between(old: string[], now: string[]): Line[] {
   return lines;
 }
 
-/** Leaves out what is far from every change. */
-function folded(lines: Line[]): Line[] {
+/** Collapses unchanged lines outside the context of any change. */
+function collapse(lines: Line[]): Line[] {
   const near = lines.map((_, at) =>
-    lines.slice(Math.max(0, at - AROUND), at + AROUND + 1).some(({ kind }) => kind !== 'same'),
+    lines.slice(Math.max(0, at - CONTEXT_LINES), at + CONTEXT_LINES + 1).some(({ kind }) => kind !== 'same'),
   );
   return lines.flatMap((line, at) => {
     if (near[at]) return [line];

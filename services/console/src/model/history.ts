@@ -1,8 +1,8 @@
 /**
- * What an execution looked like after any of its events. The server decides; this only follows the events
- * that it stored, so that a reader can go back and forth without asking again.
+ * Reconstructs the state of an execution after any of its events. The server makes all decisions. This module
+ * only replays stored events, so that the user can move through the history without further requests.
  */
-import { type Json, type Members, printJson } from '../api/json';
+import { type Json, type JsonObject, printJson } from '../api/json';
 import type {
   Eligible,
   ExecutionRecord,
@@ -21,22 +21,22 @@ import type {
 } from '../api/types';
 
 /** One stored event. */
-export interface Moment {
+export interface HistoryEvent {
   version: number;
   at: number;
   event: string;
   status: Status;
-  data: Members;
+  data: JsonObject;
   stepId?: string | undefined;
   actorId?: string | undefined;
   service?: string | undefined;
   hash?: string | undefined;
 }
 
-export interface Ballot {
+export interface CastVote {
   by: string;
   at: number;
-  isFor: boolean;
+  isApproval: boolean;
   note?: string | undefined;
   inputsDigest?: string | undefined;
   planHash?: string | undefined;
@@ -53,8 +53,8 @@ export interface Block {
   planHash?: string | undefined;
 }
 
-/** What a person said became of a step. */
-export interface Word {
+/** A user's manual resolution of a step. */
+export interface StepResolution {
   by: string;
   at: number;
   resolution: Resolution;
@@ -63,7 +63,7 @@ export interface Word {
 
 export type SpanKind = 'person' | 'run' | 'worker' | 'retry';
 
-/** A stretch of time in which a step did one thing. Without an end it goes on. */
+/** An interval that a step spent in one activity. `to` is absent while it is ongoing. */
 export interface Span {
   kind: SpanKind;
   from: number;
@@ -77,20 +77,20 @@ export interface StepState {
   id: string;
   uses: string;
   action: string;
-  /** The steps that come before it, completed or also skipped. */
+  /** The steps that must complete, or be skipped, before this one. */
   needs: string[];
-  /** Its condition, and why it was skipped if it was. */
+  /** The step's condition, and the reason if it was skipped. */
   when?: string | undefined;
   skippedBecause?: string | undefined;
-  /** The step that this one undoes if the run fails. */
+  /** The step that this step compensates if the run fails. */
   undoes?: string | undefined;
   status: StepStatus;
   attempts: number;
   spans: Span[];
-  ballots: Ballot[];
+  castVotes: CastVote[];
   block?: Block | undefined;
   inputs?: Json | undefined;
-  /** The inputs are those that the worker gets, and not the plan's, which may refer to outputs. */
+  /** Whether `inputs` holds the values sent to the worker. Planned inputs may refer to outputs instead. */
   areInputsKnown?: boolean;
   output?: Json | undefined;
   /** The tool's result in its own protocol, from the last reply. */
@@ -103,12 +103,12 @@ export interface StepState {
   policyIds: string[];
   error?: { code: string; message?: string | undefined } | undefined;
   nextAttemptAt?: number | undefined;
-  isDoubtful?: boolean;
+  hasUnknownOutcome?: boolean;
   awaitedSignal?: string | undefined;
-  /** The hold that it waits for. */
+  /** The hold that blocks this step. */
   hold?: Hold | undefined;
-  resolved?: Word | undefined;
-  /** Who gave it other inputs. */
+  resolved?: StepResolution | undefined;
+  /** The latest correction of the inputs. */
   corrected?: { by: string; at: number; reason?: string | undefined } | undefined;
 }
 
@@ -123,7 +123,7 @@ export interface State {
   text?: string | undefined;
   actorId?: string | undefined;
   channelKey?: string | undefined;
-  /** The schedule that asked for it. */
+  /** The schedule that submitted the intent. */
   scheduleId?: string | undefined;
   mode?: Mode | undefined;
   start?: string | undefined;
@@ -134,14 +134,14 @@ export interface State {
   policyVersion?: string | undefined;
   runId?: string | undefined;
   startedAt?: number | undefined;
-  /** Who paused, cancelled or rejected it last, and what they said. */
-  word?: { by: string; reason?: string | undefined } | undefined;
+  /** The user who last paused, canceled or rejected the execution, and their reason. */
+  lastAction?: { by: string; reason?: string | undefined } | undefined;
   failure?: { code: string; message?: string | undefined; stepId?: string | undefined } | undefined;
   isObserved?: boolean;
   cause?: string | undefined;
 }
 
-export function momentOf(entry: TraceEntry): Moment {
+export function fromTraceEntry(entry: TraceEntry): HistoryEvent {
   return {
     version: entry.version ?? 0,
     at: Date.parse(entry.timestamp),
@@ -155,10 +155,10 @@ export function momentOf(entry: TraceEntry): Moment {
   };
 }
 
-/** An event of a live feed. Older servers do not say how the execution stands after it. */
-export function momentOfFeed(event: FeedEvent, before: Status): Moment {
+/** Converts a live feed event. Older servers do not report the resulting execution status. */
+export function fromFeedEvent(event: FeedEvent, before: Status): HistoryEvent {
   const name = event.type.replace(/^controlPlane\./, '');
-  const by = (event.data.by ?? event.data.actor) as Members | null | undefined;
+  const by = (event.data.by ?? event.data.actor) as JsonObject | null | undefined;
   return {
     version: Number(event.aggregateversion),
     at: Date.parse(event.time),
@@ -172,7 +172,7 @@ export function momentOfFeed(event: FeedEvent, before: Status): Moment {
   };
 }
 
-export function statusAfter(event: string, data: Members, before: Status): Status {
+export function statusAfter(event: string, data: JsonObject, before: Status): Status {
   switch (event) {
     case 'intent.received':
       return 'received';
@@ -213,19 +213,19 @@ const text = (value: Json | undefined) => (typeof value === 'string' ? value : u
 const time = (value: Json | undefined) => (typeof value === 'string' ? Date.parse(value) : undefined);
 const texts = (value: Json | undefined) =>
   Array.isArray(value) ? value.filter((item) => typeof item === 'string') : [];
-const members = (value: Json | undefined): Members =>
-  value !== null && typeof value === 'object' && !Array.isArray(value) ? (value as Members) : {};
+const asObject = (value: Json | undefined): JsonObject =>
+  value !== null && typeof value === 'object' && !Array.isArray(value) ? (value as JsonObject) : {};
 
 /**
- * The state after all moments up to `version`. Who may not see payloads does not see the plan in them: `planned`
- * has its steps as the execution lists them.
+ * Returns the state after all events up to `version`. Users without access to payloads cannot see the plan in
+ * the events, so `planned` supplies the steps from the execution record.
  */
 export function stateAt(
-  moments: readonly Moment[],
+  events: readonly HistoryEvent[],
   version = Number.POSITIVE_INFINITY,
   planned: readonly StepSummary[] = [],
 ): State {
-  const first = moments[0];
+  const first = events[0];
   const state: State = {
     version: 0,
     at: first?.at ?? 0,
@@ -235,33 +235,33 @@ export function stateAt(
     reasons: [],
     findings: [],
   };
-  for (const moment of moments) {
-    if (moment.version > version) break;
-    state.version = moment.version;
-    state.at = moment.at;
-    state.status = moment.status;
-    apply(state, moment, planned);
+  for (const entry of events) {
+    if (entry.version > version) break;
+    state.version = entry.version;
+    state.at = entry.at;
+    state.status = entry.status;
+    apply(state, entry, planned);
   }
   if (state.status === 'running' || state.status === 'blocked') state.status = runningOrBlocked(state);
   return state;
 }
 
-/** A run is blocked if nothing else can happen before somebody votes. */
+/** A run is blocked if it cannot make progress without a vote. */
 function runningOrBlocked({ steps }: State): Status {
   const all = [...steps.values()].map(({ status }) => status);
   const isBusy = all.some((status) => ['proposed', 'started', 'waiting', 'retry_wait'].includes(status));
   return !isBusy && all.includes('blocked') ? 'blocked' : 'running';
 }
 
-function apply(state: State, moment: Moment, planned: readonly StepSummary[]) {
-  const { data, at } = moment;
-  const step = moment.stepId === undefined ? undefined : stepOf(state, moment.stepId);
-  switch (moment.event) {
+function apply(state: State, entry: HistoryEvent, planned: readonly StepSummary[]) {
+  const { data, at } = entry;
+  const step = entry.stepId === undefined ? undefined : stepOf(state, entry.stepId);
+  switch (entry.event) {
     case 'intent.received':
       state.text = text(data.text);
-      state.actorId = moment.actorId ?? text(data.actorId);
+      state.actorId = entry.actorId ?? text(data.actorId);
       state.channelKey = text(data.channelKey);
-      state.scheduleId = text(members(data.schedule).id);
+      state.scheduleId = text(asObject(data.schedule).id);
       state.mode = text(data.mode) as Mode | undefined;
       state.start = text(data.start);
       return;
@@ -269,17 +269,17 @@ function apply(state: State, moment: Moment, planned: readonly StepSummary[]) {
       state.planId = text(data.planId);
       state.planHash = text(data.deterministicHash);
       state.steps = new Map();
-      for (const item of (members(data.plan).steps as Members[] | undefined) ?? []) {
+      for (const item of (asObject(data.plan).steps as JsonObject[] | undefined) ?? []) {
         const planned = stepOf(state, String(item.id));
         planned.uses = String(item.uses);
         planned.action = String(item.action);
         planned.needs = [...texts(item.needs), ...texts(item.after)];
-        planned.when = text(members(item.when).cel);
+        planned.when = text(asObject(item.when).cel);
         planned.undoes = text(item.undoes);
         planned.inputs = item.with;
       }
       if (state.steps.size === 0) {
-        for (const summary of planned) describe(stepOf(state, summary.id), summary);
+        for (const summary of planned) copyPlanFields(stepOf(state, summary.id), summary);
       }
       return;
     case 'plan.rejected':
@@ -292,8 +292,8 @@ function apply(state: State, moment: Moment, planned: readonly StepSummary[]) {
       state.verdict = data.verdict as Verdict;
       state.tier = data.riskTier as RiskTier;
       state.policyVersion = text(data.policyVersion);
-      for (const [id, verdict] of Object.entries(members(data.steps)))
-        judge(stepOf(state, id), members(verdict));
+      for (const [id, verdict] of Object.entries(asObject(data.steps)))
+        applyVerdict(stepOf(state, id), asObject(verdict));
       state.reasons = [...new Set([...state.steps.values()].flatMap((one) => one.reasons))];
       return;
     case 'execution.started':
@@ -301,14 +301,14 @@ function apply(state: State, moment: Moment, planned: readonly StepSummary[]) {
       state.startedAt = at;
       state.mode = (text(data.mode) as Mode | undefined) ?? state.mode;
       state.failure = undefined;
-      state.word = undefined;
+      state.lastAction = undefined;
       return;
     case 'execution.paused':
     case 'execution.cancel.requested':
-      state.word = { by: moment.actorId ?? '', reason: text(data.reason) };
+      state.lastAction = { by: entry.actorId ?? '', reason: text(data.reason) };
       return;
     case 'execution.resumed':
-      state.word = undefined;
+      state.lastAction = undefined;
       return;
     case 'execution.held':
       hold(state, (data.held ?? []) as unknown as HeldSteps[]);
@@ -324,8 +324,8 @@ function apply(state: State, moment: Moment, planned: readonly StepSummary[]) {
       }
       state.failure = undefined;
       for (const one of state.steps.values()) {
-        const isOver = one.status === 'completed' || one.skippedBecause !== undefined;
-        if (!isOver || one.undoes) reset(one);
+        const isFinished = one.status === 'completed' || one.skippedBecause !== undefined;
+        if (!isFinished || one.undoes) reset(one);
       }
       return;
     case 'execution.stopping':
@@ -344,12 +344,12 @@ function apply(state: State, moment: Moment, planned: readonly StepSummary[]) {
       close(state, at, true);
       return;
   }
-  if (step) applyToStep(state, step, moment);
+  if (step) applyToStep(state, step, entry);
 }
 
-function applyToStep(state: State, step: StepState, moment: Moment) {
-  const { data, at } = moment;
-  switch (moment.event) {
+function applyToStep(state: State, step: StepState, entry: HistoryEvent) {
+  const { data, at } = entry;
+  switch (entry.event) {
     case 'execution.step.proposed':
       step.hold = undefined;
       step.status = 'proposed';
@@ -359,16 +359,16 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
       }
       return;
     case 'execution.step.judged':
-      judge(step, data);
+      applyVerdict(step, data);
       if (step.corrected) state.tier = highestTier(state);
       step.status = data.verdict === 'autonomous' ? 'permitted' : 'proposed';
       return;
     case 'execution.step.blocked': {
-      const rule = members(data.approval);
+      const rule = asObject(data.approval);
       endSpan(step, at);
       step.hold = undefined;
       step.status = 'blocked';
-      step.ballots = [];
+      step.castVotes = [];
       step.block = {
         id: String(data.blockId),
         since: at,
@@ -384,20 +384,20 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
     }
     case 'execution.approved':
     case 'execution.rejected': {
-      const isFor = moment.event === 'execution.approved';
-      step.ballots.push({
-        by: moment.actorId ?? text(members(data.by).id) ?? '',
+      const isApproval = entry.event === 'execution.approved';
+      step.castVotes.push({
+        by: entry.actorId ?? text(asObject(data.by).id) ?? '',
         at,
-        isFor,
+        isApproval,
         note: text(data.note) ?? text(data.reason),
         inputsDigest: text(data.inputsDigest),
         planHash: text(data.planHash),
       });
-      const approvers = new Set(step.ballots.filter((ballot) => ballot.isFor).map((ballot) => ballot.by));
-      if (!isFor) state.word = { by: moment.actorId ?? '', reason: text(data.reason) };
-      if (isFor && approvers.size < (step.block?.quorum ?? 1)) return;
+      const approvers = new Set(step.castVotes.filter((vote) => vote.isApproval).map((vote) => vote.by));
+      if (!isApproval) state.lastAction = { by: entry.actorId ?? '', reason: text(data.reason) };
+      if (isApproval && approvers.size < (step.block?.quorum ?? 1)) return;
       endSpan(step, at);
-      step.status = isFor ? 'permitted' : 'failed';
+      step.status = isApproval ? 'permitted' : 'failed';
       step.block = undefined;
       return;
     }
@@ -419,7 +419,7 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
     case 'execution.step.completed':
       endSpan(step, at);
       step.status = 'completed';
-      step.isDoubtful = false;
+      step.hasUnknownOutcome = false;
       if (data.output !== undefined) step.output = data.output;
       step.native = data.native;
       step.deviations = deviationsOf(data.deviations);
@@ -428,7 +428,7 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
       endSpan(step, at);
       step.status = 'pending';
       step.block = undefined;
-      step.corrected = { by: moment.actorId ?? '', at, reason: text(data.reason) };
+      step.corrected = { by: entry.actorId ?? '', at, reason: text(data.reason) };
       if (data.inputs !== undefined) {
         step.inputs = data.inputs;
         step.areInputsKnown = true;
@@ -442,8 +442,8 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
       return;
     case 'execution.step.resolved': {
       const resolution = data.resolution as Resolution;
-      step.resolved = { by: moment.actorId ?? '', at, resolution, reason: text(data.reason) };
-      if (resolution !== 'retry') step.isDoubtful = false;
+      step.resolved = { by: entry.actorId ?? '', at, resolution, reason: text(data.reason) };
+      if (resolution !== 'retry') step.hasUnknownOutcome = false;
       if (resolution === 'done') {
         step.status = 'completed';
         step.error = undefined;
@@ -458,7 +458,7 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
       endSpan(step, at);
       step.error = { code: String(data.errorCode), message: text(data.errorMessage) };
       step.native = data.native;
-      step.isDoubtful = data.outcome === 'unknown';
+      step.hasUnknownOutcome = data.outcome === 'unknown';
       step.nextAttemptAt = time(data.nextAttemptAt);
       step.status = step.nextAttemptAt === undefined ? 'failed' : 'retry_wait';
       if (step.nextAttemptAt !== undefined) step.spans.push({ kind: 'retry', from: at });
@@ -474,8 +474,8 @@ function applyToStep(state: State, step: StepState, moment: Moment) {
   }
 }
 
-/** A step that undoes another one is part of the story only once that other step is to be undone. */
-export const isTold = (step: StepState) =>
+/** A compensation step is displayed only once the rollback reaches it. */
+export const isVisibleStep = (step: StepState) =>
   !step.undoes ||
   step.attempts > 0 ||
   step.spans.length > 0 ||
@@ -493,7 +493,7 @@ function stepOf(state: State, id: string): StepState {
       status: 'pending',
       attempts: 0,
       spans: [],
-      ballots: [],
+      castVotes: [],
       reasons: [],
       policyIds: [],
     };
@@ -502,8 +502,8 @@ function stepOf(state: State, id: string): StepState {
   return step;
 }
 
-/** Takes over what does not change while a plan runs. */
-function describe(step: StepState, summary: StepSummary) {
+/** Copies the fields that do not change while a plan runs. */
+function copyPlanFields(step: StepState, summary: StepSummary) {
   step.uses = summary.uses;
   step.action = summary.action;
   step.needs = [...(summary.needs ?? []), ...(summary.after ?? [])];
@@ -515,7 +515,7 @@ function describe(step: StepState, summary: StepSummary) {
   step.verdict = summary.verdict ?? undefined;
 }
 
-function judge(step: StepState, verdict: Members) {
+function applyVerdict(step: StepState, verdict: JsonObject) {
   step.verdict = verdict.verdict as Verdict;
   step.tier = verdict.tier as RiskTier;
   step.reasons = texts(verdict.reasons);
@@ -529,7 +529,7 @@ function highestTier({ steps }: State): RiskTier | undefined {
   return TIERS.find((tier) => tiers.has(tier));
 }
 
-/** Every other step waits for no hold. */
+/** Sets the hold of each listed step, and clears it on all other steps. */
 function hold(state: State, held: readonly HeldSteps[]) {
   for (const step of state.steps.values()) step.hold = undefined;
   for (const { hold, steps } of held) {
@@ -549,11 +549,11 @@ function reset(step: StepState) {
   step.block = undefined;
 }
 
-/** Ends what waits. At the end, what has not begun will not run any more. */
+/** Ends all waits. When the execution finishes, steps that have not started will never run. */
 function close(state: State, at: number, isEnd: boolean) {
   for (const step of state.steps.values()) {
-    const isAtWork = step.status === 'started' || step.status === 'waiting';
-    if (isAtWork && !isEnd) continue;
+    const isRunning = step.status === 'started' || step.status === 'waiting';
+    if (isRunning && !isEnd) continue;
     endSpan(step, at);
     step.block = undefined;
     step.hold = undefined;
@@ -566,7 +566,7 @@ function close(state: State, at: number, isEnd: boolean) {
   }
 }
 
-/** The state as `execution.get` tells it, for who may not read the events. */
+/** Builds the state from `execution.get`, for users who cannot read the events. */
 export function stateOfRecord(record: ExecutionRecord): State {
   const state: State = {
     version: record.version ?? 0,
@@ -599,7 +599,7 @@ export function stateOfRecord(record: ExecutionRecord): State {
   for (const summary of record.steps ?? []) {
     const step = stepOf(state, summary.id);
     const { approval } = summary;
-    describe(step, summary);
+    copyPlanFields(step, summary);
     Object.assign(step, {
       status: summary.status,
       attempts: summary.attempts,
@@ -617,9 +617,9 @@ export function stateOfRecord(record: ExecutionRecord): State {
     };
     span('person', blockedAt, startedAt ?? endedAt);
     span('run', startedAt, endedAt);
-    step.ballots = (summary.votes ?? []).map(({ by, approves, at }) => ({
+    step.castVotes = (summary.votes ?? []).map(({ by, approves, at }) => ({
       by,
-      isFor: approves,
+      isApproval: approves,
       at: Date.parse(at),
     }));
     if (approval) {
@@ -637,11 +637,11 @@ export function stateOfRecord(record: ExecutionRecord): State {
   return state;
 }
 
-/** Finds words in an event, whatever member they stand in. */
-export function mentions(moment: Moment, words: string): boolean {
-  return `${moment.event} ${moment.actorId ?? ''} ${moment.stepId ?? ''} ${printJson(moment.data)}`
+/** Whether any field of an event contains the search text. */
+export function mentions(entry: HistoryEvent, query: string): boolean {
+  return `${entry.event} ${entry.actorId ?? ''} ${entry.stepId ?? ''} ${printJson(entry.data)}`
     .toLowerCase()
-    .includes(words.toLowerCase());
+    .includes(query.toLowerCase());
 }
 
 export interface Deviation {
@@ -651,7 +651,7 @@ export interface Deviation {
 
 function deviationsOf(value: Json | undefined): Deviation[] {
   return (Array.isArray(value) ? value : []).map((item) => {
-    const { path, message } = item as Members;
+    const { path, message } = item as JsonObject;
     return { path: text(path) ?? '', message: text(message) ?? '' };
   });
 }

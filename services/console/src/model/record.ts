@@ -33,30 +33,33 @@ export function resolutionChoices(record: Pick<ExecutionRecord, 'status'>, step:
   const retry: Choices = isRollback
     ? {}
     : {
-        retry: [
-          'Do it again anyway',
-          'The effect may happen twice. Any required approval is requested again.',
-        ],
+        retry: ['Retry anyway', 'The effect may happen twice. Any required approval is requested again.'],
       };
   if (step.undoes) {
     return {
       done: [
-        'It was done',
+        'Mark as done',
         `The effect of ${step.undoes} was reversed. The compensation does not run again.`,
       ],
-      not_done: ['It was not done', `The effect of ${step.undoes} was not reversed. The rollback continues.`],
+      not_done: [
+        'Mark as not done',
+        `The effect of ${step.undoes} was not reversed. The rollback continues.`,
+      ],
       ...retry,
     };
   }
   if (isRollback) {
     return {
-      done: ['It was done', 'The step is recorded as completed. The rollback runs its compensation, if any.'],
-      not_done: ['It was not done', 'The step had no effect and needs no compensation.'],
+      done: [
+        'Mark as done',
+        'The step is recorded as completed. The rollback runs its compensation, if any.',
+      ],
+      not_done: ['Mark as not done', 'The step had no effect and needs no compensation.'],
     };
   }
   return {
-    done: ['It was done', 'The execution continues with this output. No worker is called for the step.'],
-    not_done: ['It was not done', 'The step runs again.'],
+    done: ['Mark as done', 'The execution continues with this output. No worker is called for the step.'],
+    not_done: ['Mark as not done', 'The step runs again.'],
     ...retry,
   };
 }

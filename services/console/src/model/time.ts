@@ -3,7 +3,7 @@ const MINUTE = 60 * SECOND;
 const HOUR = 60 * MINUTE;
 const DAY = 24 * HOUR;
 
-/** A length of time in its largest unit, such as "3 min". Two units are used where one says too little. */
+/** Formats a duration in its largest unit, such as "3 min". Uses two units where one is too coarse. */
 export function duration(ms: number): string {
   if (ms < 1) return '0 ms';
   if (ms < SECOND) return `${Math.round(ms)} ms`;
@@ -18,7 +18,7 @@ export function duration(ms: number): string {
   return days === 1 ? '1 day' : `${days} days`;
 }
 
-/** As [`duration`], in whole seconds: for times that go on. */
+/** Like [`duration`], but in whole seconds, for elapsed times that keep counting. */
 export function age(ms: number): string {
   return ms < MINUTE ? `${Math.max(0, Math.floor(ms / SECOND))} s` : duration(ms);
 }
@@ -27,7 +27,7 @@ const two = (value: number) => String(value).padStart(2, '0');
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
-/** The time of day in the reader's zone, with the date if that is not today. */
+/** Formats the time of day in the user's time zone, with the date if it is not today. */
 export function clock(at: number, now: number): string {
   const date = new Date(at);
   const time = `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
@@ -38,8 +38,8 @@ export function clock(at: number, now: number): string {
   return `${day}${year}, ${time.slice(0, 5)}`;
 }
 
-/** Everything about an instant, for tooltips. */
-export function instant(at: number): string {
+/** Formats a full timestamp, for tooltips. */
+export function formatTimestamp(at: number): string {
   const date = new Date(at);
   const offset = -date.getTimezoneOffset();
   const sign = offset < 0 ? '−' : '+';

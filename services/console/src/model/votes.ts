@@ -1,36 +1,36 @@
-/** Votes of the reader. Each is bound to what was on the screen, and sent once. */
-import { me, Problem, post, wordsOf } from '../api/client';
+/** The user's votes. Each vote is bound to the displayed plan and inputs, and is sent once. */
+import { ApiError, errorMessage, me, post } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 
 export type Choice = 'approve' | 'reject';
 
 export type Outcome =
   | { kind: 'counted'; choice: Choice }
-  /** Somebody else was quicker, the time is over, or the execution has ended. */
-  | { kind: 'decided'; words: string }
-  /** It waits for a vote on something else than was shown. */
-  | { kind: 'changed'; words: string }
-  | { kind: 'refused'; words: string };
+  /** Another approver voted first, the approval expired, or the execution finished. */
+  | { kind: 'decided'; message: string }
+  /** The pending approval differs from the one that was displayed. */
+  | { kind: 'changed'; message: string }
+  | { kind: 'refused'; message: string };
 
 /** The outcome of an approval while it was displayed, including a decision by another user. */
-export type Fate = Outcome | { kind: 'elsewhere'; words: string };
+export type ApprovalOutcome = Outcome | { kind: 'elsewhere'; message: string };
 
 const DECIDED: Record<string, string> = {
-  NO_OPEN_BLOCK: 'This was decided in the meantime.',
-  EXECUTION_ENDED: 'The execution has ended in the meantime.',
-  APPROVAL_EXPIRED: 'The time to vote is over.',
-  EXECUTION_NOT_FOUND: 'The execution is no longer there.',
+  NO_OPEN_BLOCK: 'This approval has already been decided.',
+  EXECUTION_ENDED: 'The execution has already finished.',
+  APPROVAL_EXPIRED: 'This approval has expired.',
+  EXECUTION_NOT_FOUND: 'The execution no longer exists.',
 };
 
 const CHANGED: Record<string, string> = {
   INPUTS_DIGEST_MISMATCH:
-    'The inputs have changed since they were shown. Look at the new ones before you vote.',
-  PLAN_HASH_MISMATCH: 'The plan has changed since it was shown. Look at the new one before you vote.',
+    'The inputs have changed since they were displayed. Review the new inputs before you vote.',
+  PLAN_HASH_MISMATCH: 'The plan has changed since it was displayed. Review the new plan before you vote.',
 };
 
 const sent = new Map<string, Promise<Outcome>>();
 
-/** Sends a vote. A second call for the same block gets the answer to the first one. */
+/** Sends a vote. A second call for the same block returns the result of the first. */
 export function vote(item: ApprovalSummary, choice: Choice, note: string): Promise<Outcome> {
   const { blockId } = item.approval;
   const before = sent.get(blockId);
@@ -38,7 +38,7 @@ export function vote(item: ApprovalSummary, choice: Choice, note: string): Promi
   const outcome = send(item, choice, note.trim());
   sent.set(blockId, outcome);
   outcome.then(({ kind }) => {
-    // The reader may try again after a refusal, with another note or after signing in.
+    // After an error the user may retry, for example with a different note or after signing in.
     if (kind === 'refused') sent.delete(blockId);
   });
   return outcome;
@@ -61,9 +61,9 @@ async function send(item: ApprovalSummary, choice: Choice, note: string): Promis
     await post(`/v1/executions/${executionId}/${choice}`, body);
     return { kind: 'counted', choice };
   } catch (error) {
-    const code = error instanceof Problem ? error.code : '';
-    if (DECIDED[code]) return { kind: 'decided', words: DECIDED[code] };
-    if (CHANGED[code]) return { kind: 'changed', words: CHANGED[code] };
-    return { kind: 'refused', words: wordsOf(error) };
+    const code = error instanceof ApiError ? error.code : '';
+    if (DECIDED[code]) return { kind: 'decided', message: DECIDED[code] };
+    if (CHANGED[code]) return { kind: 'changed', message: CHANGED[code] };
+    return { kind: 'refused', message: errorMessage(error) };
   }
 }

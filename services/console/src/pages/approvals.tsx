@@ -1,15 +1,15 @@
 import { useCallback, useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { get, me } from '../api/client';
-import { reached, useFeed } from '../api/shared';
+import { feedPosition, useFeed } from '../api/shared-feed';
 import type { ApprovalSummary, FeedEvent, Page } from '../api/types';
 import { permissions } from '../model/approval';
-import type { Choice, Fate } from '../model/votes';
-import { actionName } from '../model/words';
+import { actionName } from '../model/labels';
+import type { ApprovalOutcome, Choice } from '../model/votes';
 import { ApprovalCard } from '../parts/approval-card';
 import { BulkVote } from '../parts/bulk-vote';
-import { useShift } from '../parts/deputies';
-import { Empty, Trouble, useLoad, useThrottled, Waiting } from '../parts/load';
-import { countWaiting, waitingForMe } from '../parts/shell';
+import { useDeputyPeriodKey } from '../parts/deputies';
+import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { pendingApprovalCount, refreshPendingCount } from '../parts/shell';
 import { useLocation, withQuery } from '../router';
 import { useStore } from '../store';
 
@@ -27,21 +27,21 @@ export function Approvals() {
   const [count, setCount] = useState(PAGE);
   const query = { all: all || null, executionId: execution, limit: count };
   const { value, error, isLoading, reload } = useLoad(JSON.stringify(query), (signal) =>
-    get<Page<ApprovalSummary>>('/v1/approvals', { ...query, atLeast: reached() }, signal),
+    get<Page<ApprovalSummary>>('/v1/approvals', { ...query, atLeast: feedPosition() }, signal),
   );
   const [items, setItems] = useState<ApprovalSummary[]>();
-  const [fates, setFates] = useState<ReadonlyMap<string, Fate>>(new Map());
+  const [outcomes, setOutcomes] = useState<ReadonlyMap<string, ApprovalOutcome>>(new Map());
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
   const [choice, setChoice] = useState<Choice>();
-  const heard = useRef(new Map<string, string>());
+  const decisions = useRef(new Map<string, string>());
   const shownFor = useRef('');
 
-  const setFate = useCallback((id: string, fate: Fate) => {
-    setFates((before) => new Map(before).set(id, fate));
-    countWaiting();
+  const recordOutcome = useCallback((id: string, outcome: ApprovalOutcome) => {
+    setOutcomes((before) => new Map(before).set(id, outcome));
+    refreshPendingCount();
   }, []);
 
-  // An item that is decided elsewhere stays where it is, and says so: nothing moves under the reader's hand.
+  // An approval that is decided elsewhere stays in place and shows its outcome, so rows never shift.
   useEffect(() => {
     if (!value) return;
     const isSame = shownFor.current === url.search;
@@ -54,14 +54,15 @@ export function Approvals() {
       return [...kept, ...value.items.filter((item) => !known.has(item.approval.blockId))];
     });
     if (!isSame) return;
-    setFates((before) => {
+    setOutcomes((before) => {
       const after = new Map(before);
       for (const { approval, executionId, stepId } of items ?? []) {
         if (latest.has(approval.blockId) || after.has(approval.blockId) || value.nextCursor) continue;
-        const words = heard.current.get(`${executionId} ${stepId}`) ?? heard.current.get(executionId);
+        const message =
+          decisions.current.get(`${executionId} ${stepId}`) ?? decisions.current.get(executionId);
         after.set(approval.blockId, {
           kind: 'elsewhere',
-          words: words ?? 'This no longer waits for a vote.',
+          message: message ?? 'This approval is no longer pending.',
         });
       }
       return after;
@@ -70,20 +71,22 @@ export function Approvals() {
 
   const refresh = useThrottled(() => {
     reload();
-    countWaiting();
+    refreshPendingCount();
   }, 700);
-  // Steps come to a deputy and leave again without an event.
-  const shift = useShift((value?.items ?? []).flatMap(({ approval }) => approval.deputies ?? []));
-  const waiting = useStore(waitingForMe);
+  // A deputy period starts and ends without an event.
+  const periodKey = useDeputyPeriodKey(
+    (value?.items ?? []).flatMap(({ approval }) => approval.deputies ?? []),
+  );
+  const waiting = useStore(pendingApprovalCount);
   useEffect(() => {
     if (value) refresh();
-  }, [shift, waiting]);
+  }, [periodKey, waiting]);
   useFeed({
-    take: (events) => {
+    onEvents: (events) => {
       const deciding = events.filter(({ type }) => DECIDING.test(type));
       for (const event of deciding) {
-        const told = decision(event);
-        if (told) heard.current.set(told.about, told.words);
+        const decided = decision(event);
+        if (decided) decisions.current.set(decided.about, decided.message);
       }
       if (deciding.length > 0) refresh();
     },
@@ -92,7 +95,7 @@ export function Approvals() {
     },
   });
 
-  const open = (items ?? []).filter(({ approval }) => !fates.has(approval.blockId));
+  const open = (items ?? []).filter(({ approval }) => !outcomes.has(approval.blockId));
   const chosen = open.filter(({ approval }) => selected.has(approval.blockId));
   const votable = open.filter((item) => permissions(item, me.value).canApprove);
   const toggle = (id: string) =>
@@ -101,22 +104,22 @@ export function Approvals() {
       if (!after.delete(id)) after.add(id);
       return after;
     });
-  const alike = useMemo(() => groups(items ?? []), [items]);
+  const grouped = useMemo(() => groups(items ?? []), [items]);
   return (
     <>
       <div class="page-head">
         <h1>Approvals</h1>
-        <nav class="choice" aria-label="Whose">
+        <nav class="choice" aria-label="Filter by approver">
           <a href={withQuery(url, { all: null })} aria-current={all ? undefined : 'true'}>
-            For me
+            Assigned to me
           </a>
           <a href={withQuery(url, { all: '1' })} aria-current={all ? 'true' : undefined}>
-            For everybody
+            All approvals
           </a>
         </nav>
         {execution && (
           <p>
-            Of one execution. <a href={withQuery(url, { execution: null })}>Show all</a>
+            Filtered to one execution. <a href={withQuery(url, { execution: null })}>Clear filter</a>
           </p>
         )}
         {votable.length > 1 && (
@@ -136,27 +139,27 @@ export function Approvals() {
           </label>
         )}
       </div>
-      {error !== undefined && !isLoading && <Trouble error={error} retry={reload} />}
-      {!items && isLoading && <Waiting rows={4} />}
+      {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
+      {!items && isLoading && <Skeleton rows={4} />}
       {items?.length === 0 && (
-        <Empty title="Nothing waits for you">
+        <EmptyState title="No pending approvals">
           {all
-            ? 'No step of this workspace waits for a vote.'
-            : 'A step that needs your vote appears here at once.'}
-        </Empty>
+            ? 'No steps in this workspace are awaiting approval.'
+            : 'Steps that need your approval appear here automatically.'}
+        </EmptyState>
       )}
       <div class="inbox">
-        {alike.map((group) => (
+        {grouped.map((group) => (
           <section key={group.uses} class="inbox-group" aria-label={group.uses}>
             {group.items.map((item) => (
               <ApprovalCard
                 key={item.approval.blockId}
                 item={item}
-                fate={fates.get(item.approval.blockId)}
-                setFate={setFate}
+                outcome={outcomes.get(item.approval.blockId)}
+                onOutcome={recordOutcome}
                 isSelected={selected.has(item.approval.blockId)}
                 toggle={toggle}
-                again={refresh}
+                refresh={refresh}
               />
             ))}
           </section>
@@ -173,16 +176,16 @@ export function Approvals() {
         </div>
       )}
       {chosen.length > 0 && (
-        <div class="selection" role="region" aria-label="Selected requests">
+        <div class="selection" role="region" aria-label="Selected approvals">
           <b>{chosen.length} selected</b>
           <button type="button" class="approve" onClick={() => setChoice('approve')}>
-            Approve…
+            Approve selected…
           </button>
           <button type="button" class="reject" onClick={() => setChoice('reject')}>
-            Reject…
+            Reject selected…
           </button>
           <button type="button" class="plain" onClick={() => setSelected(new Set())}>
-            Clear
+            Clear selection
           </button>
         </div>
       )}
@@ -190,7 +193,7 @@ export function Approvals() {
         <BulkVote
           choice={choice}
           items={chosen}
-          setFate={setFate}
+          onOutcome={recordOutcome}
           close={() => {
             setChoice(undefined);
             setSelected(new Set());
@@ -202,33 +205,36 @@ export function Approvals() {
   );
 }
 
-/** Requests for the same action stand together, in the order of the first one. */
+/** Groups approvals by action, in order of first appearance. */
 function groups(items: ApprovalSummary[]): { uses: string; items: ApprovalSummary[] }[] {
   const byUse = new Map<string, ApprovalSummary[]>();
   for (const item of items) {
     const uses = actionName(item.uses ?? '', item.action ?? '') || item.stepId;
-    const those = byUse.get(uses);
-    if (those) those.push(item);
+    const group = byUse.get(uses);
+    if (group) group.push(item);
     else byUse.set(uses, [item]);
   }
-  return [...byUse].map(([uses, those]) => ({ uses, items: those }));
+  return [...byUse].map(([uses, group]) => ({ uses, items: group }));
 }
 
-function decision({ type, data, correlationid }: FeedEvent): { about: string; words: string } | undefined {
-  const by = (data.by as { id?: string } | undefined)?.id ?? 'Somebody';
+function decision({ type, data, correlationid }: FeedEvent): { about: string; message: string } | undefined {
+  const by = (data.by as { id?: string } | undefined)?.id ?? 'Another user';
   const step = `${correlationid} ${String(data.stepId)}`;
   switch (type.replace('controlPlane.', '')) {
     case 'execution.approved':
-      return { about: step, words: `${by} approved this.` };
+      return { about: step, message: `${by} approved this step.` };
     case 'execution.rejected':
-      return { about: step, words: `${by} rejected this.` };
+      return { about: step, message: `${by} rejected this step.` };
     case 'execution.step.corrected':
-      return { about: step, words: `${by} corrected the inputs, so this request is obsolete.` };
+      return { about: step, message: `${by} corrected the inputs, so this request is obsolete.` };
     case 'execution.cancel.requested':
-      return { about: correlationid, words: `${by} cancelled the execution.` };
+      return { about: correlationid, message: `${by} canceled the execution.` };
     case 'execution.stopping':
     case 'execution.failed':
-      return { about: correlationid, words: `The execution ended: ${String(data.code ?? data.errorCode)}.` };
+      return {
+        about: correlationid,
+        message: `The execution ended: ${String(data.code ?? data.errorCode)}.`,
+      };
     default:
       return undefined;
   }

@@ -1,54 +1,54 @@
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
-import { download, get, may, Problem } from '../api/client';
-import { reached } from '../api/shared';
-import type { ExecutionAnswer } from '../api/types';
-import { hasEnded, type Moment, type State, stateAt, stateOfRecord } from '../model/history';
+import { ApiError, download, get, may } from '../api/client';
+import { feedPosition } from '../api/shared-feed';
+import type { ExecutionResponse } from '../api/types';
+import { type HistoryEvent, hasEnded, type State, stateAt, stateOfRecord } from '../model/history';
+import { describeEvent, sentence, stateLabel } from '../model/labels';
 import { withRecord } from '../model/record';
 import { clock } from '../model/time';
-import { happening, sentence, standingOf } from '../model/words';
 import { Comments } from '../parts/comments';
 import { UnfinishedCompensations } from '../parts/compensations';
-import { Deeds } from '../parts/deeds';
 import { Disconnected } from '../parts/disconnected';
 import { Events } from '../parts/events';
-import { Explained } from '../parts/explained';
-import { Empty, Trouble, useLoad, Waiting } from '../parts/load';
-import { useHistory } from '../parts/moments';
-import { Message, Said } from '../parts/said';
+import { ExecutionActions } from '../parts/execution-actions';
+import { ExplanationList } from '../parts/explanation';
+import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
+import { PlanTimeline } from '../parts/plan-timeline';
 import { topic } from '../parts/shell';
-import { Signal } from '../parts/signal';
+import { StatusIcon } from '../parts/status-icon';
 import { StepPanel } from '../parts/step-panel';
-import { useNow, When } from '../parts/time';
-import { TrackMap } from '../parts/track-map';
+import { Timestamp, useNow } from '../parts/time';
+import { Message, UntrustedText } from '../parts/untrusted-text';
+import { useHistory } from '../parts/use-history';
 import { setQuery, useLocation } from '../router';
 
 export function Execution({ id }: { id: string }) {
   const url = useLocation();
   const now = useNow();
   const path = `/v1/executions/${id}`;
-  const answer = useLoad(`record ${id}`, (signal) =>
-    get<ExecutionAnswer>(path, { atLeast: reached() }, signal),
+  const response = useLoad(`record ${id}`, (signal) =>
+    get<ExecutionResponse>(path, { atLeast: feedPosition() }, signal),
   );
-  const record = { ...answer, value: answer.value?.execution };
-  const trace = useHistory(id, answer.reload);
-  const { moments } = trace;
+  const record = { ...response, value: response.value?.execution };
+  const trace = useHistory(id, response.reload);
+  const { events } = trace;
 
-  // The record comes anew with each event, but its plan stays.
+  // The record is reloaded after each event, but its plan does not change.
   const shape = (record.value?.steps ?? []).map(({ id }) => id).join();
   const planned = useMemo(() => record.value?.steps ?? [], [shape]);
-  // Long histories come in pages. Until the last one is here, the record tells how it stands.
-  const isTold = trace.isWhole && moments.length > 0;
+  // Long histories are paginated. Until the last page arrives, the state comes from the record.
+  const hasHistory = trace.isComplete && events.length > 0;
   const replayed: State | undefined = useMemo(
-    () => (isTold ? stateAt(moments, undefined, planned) : record.value && stateOfRecord(record.value)),
-    [moments, isTold ? planned : record.value],
+    () => (hasHistory ? stateAt(events, undefined, planned) : record.value && stateOfRecord(record.value)),
+    [events, hasHistory ? planned : record.value],
   );
   const latest = useMemo(() => replayed && withRecord(replayed, record.value), [replayed, record.value]);
-  const asked = Number(url.searchParams.get('version')) || undefined;
-  const last = isTold ? (moments.at(-1)?.version ?? 0) : 0;
-  const version = asked === undefined ? last : Math.min(asked, last);
+  const requestedVersion = Number(url.searchParams.get('version')) || undefined;
+  const last = hasHistory ? (events.at(-1)?.version ?? 0) : 0;
+  const version = requestedVersion === undefined ? last : Math.min(requestedVersion, last);
   const state = useMemo(
-    () => (version === last || !isTold ? latest : stateAt(moments, version, planned)),
-    [moments, latest, version, last, planned],
+    () => (version === last || !hasHistory ? latest : stateAt(events, version, planned)),
+    [events, latest, version, last, planned],
   );
   const choose = useCallback(
     (next: number) => setQuery({ version: next >= last ? null : String(next) }),
@@ -62,109 +62,109 @@ export function Execution({ id }: { id: string }) {
   }, [text]);
 
   if (record.error && !latest) {
-    const isUnknown = record.error instanceof Problem && [400, 404].includes(record.error.status);
+    const isUnknown = record.error instanceof ApiError && [400, 404].includes(record.error.status);
     return isUnknown ? (
-      <Empty title="There is no such execution">
+      <EmptyState title="Execution not found">
         It may belong to another workspace. <a href="/executions">Show all executions</a>
-      </Empty>
+      </EmptyState>
     ) : (
-      <Trouble error={record.error} retry={record.reload} />
+      <ErrorState error={record.error} retry={record.reload} />
     );
   }
-  if (!latest || !state || (moments.length === 0 && !trace.isWhole)) return <Waiting rows={8} />;
+  if (!latest || !state || (events.length === 0 && !trace.isComplete)) return <Skeleton rows={8} />;
 
   const isLive = !hasEnded(latest.status);
   const isPast = version !== last;
   const at = isPast ? state.at : now;
-  const { tone, word } = standingOf(state);
+  const { tone, label } = stateLabel(state);
   const end = hasEnded(latest.status) ? latest.at : now;
-  const chosen = url.searchParams.get('step') ?? interesting(state);
+  const chosen = url.searchParams.get('step') ?? defaultStep(state);
   const step = chosen === undefined ? undefined : state.steps.get(chosen);
-  const moment = moments.find((one) => one.version === version);
-  const explanation = answer.value?.explanation;
-  const doubts = (record.value?.steps ?? []).flatMap((one) => one.mayHaveBeenDone?.message ?? []);
+  const entry = events.find((one) => one.version === version);
+  const explanation = response.value?.explanation;
+  const unknownOutcomes = (record.value?.steps ?? []).flatMap((one) => one.mayHaveBeenDone?.message ?? []);
   return (
     <>
       <div class="case">
         <p class="crumbs">
           <a href="/executions">Executions</a>
-          <code title="The id of this execution">{id}</code>
+          <code title="Execution ID">{id}</code>
         </p>
         <h1 class={text && text.length > 140 ? 'long' : undefined}>
-          {text ? <Said text={text} length={280} /> : 'An execution'}
+          {text ? <UntrustedText text={text} length={280} /> : 'Untitled execution'}
         </h1>
         <p class="facts">
           {latest.actorId && (
             <span>
-              asked by <b>{latest.actorId}</b>
+              requested by <b>{latest.actorId}</b>
             </span>
           )}
           {latest.channelKey && (
             <span>
-              through <b>{latest.channelKey}</b>
+              via <b>{latest.channelKey}</b>
             </span>
           )}
           {latest.scheduleId && (
             <span>
-              by the schedule <a href="/schedules">{latest.scheduleId}</a>
+              from schedule <a href="/schedules">{latest.scheduleId}</a>
             </span>
           )}
           <span>
-            <When at={latest.createdAt} />
+            <Timestamp at={latest.createdAt} />
           </span>
-          {latest.mode && latest.mode !== 'autonomous' && <span>in mode {latest.mode}</span>}
+          {latest.mode && latest.mode !== 'autonomous' && <span>in {latest.mode} mode</span>}
         </p>
       </div>
       <div class={`verdict verdict-${tone}`}>
-        <Signal tone={tone} size={26} />
+        <StatusIcon tone={tone} size={26} />
         <p>
-          <b class="unseen-text" role="status">
-            {word}.{' '}
+          <b class="visually-hidden" role="status">
+            {label}.{' '}
           </b>
-          <Said text={sentence(state, at)} />
+          <UntrustedText text={sentence(state, at)} />
         </p>
         {isPast ? (
           <button type="button" onClick={() => choose(last)}>
-            Back to {isLive ? 'now' : 'the end'}
+            Show {isLive ? 'current' : 'final'} state
           </button>
         ) : (
-          <Deeds id={id} state={latest} record={record.value} again={record.reload} />
+          <ExecutionActions id={id} state={latest} record={record.value} refresh={record.reload} />
         )}
       </div>
-      {doubts.map((words) => (
-        <p key={words} class="note note-failed">
-          <Message text={words} />
+      {unknownOutcomes.map((message) => (
+        <p key={message} class="note note-failed">
+          <Message text={message} />
         </p>
       ))}
       {!isPast && isLive && <Disconnected at={record.value?.callerDisconnectedAt} />}
       {!isPast && explanation && (isLive || explanation.some(({ next }) => next)) && (
         <div class="why">
-          <Explained items={explanation} end={tone} />
+          <ExplanationList items={explanation} end={tone} />
         </div>
       )}
-      {!isPast && record.value && <UnfinishedCompensations record={record.value} again={record.reload} />}
+      {!isPast && record.value && <UnfinishedCompensations record={record.value} refresh={record.reload} />}
       {!isPast && (
-        <Comments id={id} comments={record.value?.comments ?? []} isLive={isLive} again={record.reload} />
+        <Comments id={id} comments={record.value?.comments ?? []} isLive={isLive} refresh={record.reload} />
       )}
-      {!trace.isWhole && moments.length > 0 && (
+      {!trace.isComplete && events.length > 0 && (
         <p class="reading" role="status">
           <progress
             max={record.value?.version ?? undefined}
-            value={moments.length}
-            aria-label="Events read"
+            value={events.length}
+            aria-label="Events loaded"
           />
-          {moments.length.toLocaleString('en')} of {record.value?.version?.toLocaleString('en')} events read
+          {events.length.toLocaleString('en')} of {record.value?.version?.toLocaleString('en')} events loaded
         </p>
       )}
-      {isTold && (
+      {hasHistory && (
         <div class="player">
-          <Player moments={moments} version={version} choose={choose} />
-          {moment && (
+          <Player events={events} version={version} choose={choose} />
+          {entry && (
             <p>
               <b>
-                {moments.indexOf(moment) + 1} of {moments.length}
+                {events.indexOf(entry) + 1} of {events.length}
               </b>{' '}
-              <span>{clock(moment.at, now)}</span> <span>{telling(moment)}</span>
+              <span>{clock(entry.at, now)}</span> <span>{eventSummary(entry)}</span>
             </p>
           )}
           <span class="player-end">
@@ -174,8 +174,8 @@ export function Execution({ id }: { id: string }) {
         </div>
       )}
       {latest.findings.length > 0 && (
-        <section class="findings" aria-label="Faults of the plan">
-          <h2>Why the plan was refused</h2>
+        <section class="findings" aria-label="Plan errors">
+          <h2>Why the plan was rejected</h2>
           <ul>
             {latest.findings.map((finding) => (
               <li key={`${finding.path} ${finding.code}`}>
@@ -193,41 +193,41 @@ export function Execution({ id }: { id: string }) {
         <p class="notice" role="status">
           This execution has no step{' '}
           <b>
-            <Said text={chosen} length={120} />
+            <UntrustedText text={chosen} length={120} />
           </b>
           .
         </p>
       )}
       <div class={step ? 'split' : undefined}>
         {latest.steps.size > 0 && (
-          <TrackMap {...{ state, latest, moments, end, version, choose }} chosen={step?.id} />
+          <PlanTimeline {...{ state, latest, events, end, version, choose }} chosen={step?.id} />
         )}
         {step && (
           <StepPanel
             key={step.id}
             id={id}
             step={step}
-            undoing={[...latest.steps.values()].find((other) => other.undoes === step.id)}
+            compensation={[...latest.steps.values()].find((other) => other.undoes === step.id)}
             isPast={isPast}
             policyVersion={latest.policyVersion}
             record={record.value}
-            again={record.reload}
+            refresh={record.reload}
           />
         )}
-        {moments.length > 0 && (
-          <Events moments={moments} version={isTold ? version : Number.POSITIVE_INFINITY} choose={choose} />
+        {events.length > 0 && (
+          <Events events={events} version={hasHistory ? version : Number.POSITIVE_INFINITY} choose={choose} />
         )}
       </div>
-      {trace.error !== undefined && <Trouble error={trace.error} retry={trace.reload} />}
+      {trace.error !== undefined && <ErrorState error={trace.error} retry={trace.reload} />}
     </>
   );
 }
 
-const telling = (moment: Moment) =>
-  [moment.stepId, moment.actorId, happening(moment)].filter(Boolean).join(' · ');
+const eventSummary = (entry: HistoryEvent) =>
+  [entry.stepId, entry.actorId, describeEvent(entry)].filter(Boolean).join(' · ');
 
-/** The step that a reader most likely came for. */
-function interesting(state: State): string | undefined {
+/** Returns the step that the user most likely wants to see. */
+function defaultStep(state: State): string | undefined {
   const steps = [...state.steps.values()];
   const first = (...names: string[]) => steps.find((step) => names.includes(step.status));
   const found = first('blocked') ?? first('failed') ?? first('started', 'waiting', 'retry_wait');
@@ -236,36 +236,36 @@ function interesting(state: State): string | undefined {
 
 const PLAY_MS = 6000;
 
-/** Goes through the history by itself, or event by event. */
+/** Plays the history automatically, or steps through it one event at a time. */
 function Player({
-  moments,
+  events,
   version,
   choose,
 }: {
-  moments: readonly Moment[];
+  events: readonly HistoryEvent[];
   version: number;
   choose: (version: number) => void;
 }) {
   const [isPlaying, setPlaying] = useState(false);
-  const index = moments.findIndex((moment) => moment.version === version);
+  const index = events.findIndex((entry) => entry.version === version);
   const to = (at: number) => {
-    const moment = moments[at];
-    if (moment) choose(moment.version);
+    const entry = events[at];
+    if (entry) choose(entry.version);
   };
   useEffect(() => {
     if (!isPlaying) return;
-    if (index >= moments.length - 1) {
+    if (index >= events.length - 1) {
       setPlaying(false);
       return;
     }
-    // Long histories are played in the same time as short ones, with larger steps.
-    const pace = Math.min(700, Math.max(60, PLAY_MS / moments.length));
-    const stride = Math.max(1, Math.round((pace * moments.length) / PLAY_MS / 2));
-    const timer = setTimeout(() => to(Math.min(moments.length - 1, index + stride)), pace);
+    // Long histories advance several events per frame, so that they take as long as short ones.
+    const pace = Math.min(700, Math.max(60, PLAY_MS / events.length));
+    const stride = Math.max(1, Math.round((pace * events.length) / PLAY_MS / 2));
+    const timer = setTimeout(() => to(Math.min(events.length - 1, index + stride)), pace);
     return () => clearTimeout(timer);
   }, [isPlaying, index]);
   const play = () => {
-    if (!isPlaying && index >= moments.length - 1) to(0);
+    if (!isPlaying && index >= events.length - 1) to(0);
     setPlaying(!isPlaying);
   };
   return (
@@ -275,19 +275,19 @@ function Player({
         data-key="["
         onClick={() => to(index - 1)}
         disabled={index <= 0}
-        aria-label="The event before"
+        aria-label="Previous event"
       >
         <Icon path="M10 3L5 8l5 5" />
       </button>
-      <button type="button" onClick={play} disabled={moments.length < 2}>
-        {isPlaying ? 'Stop' : 'Replay'}
+      <button type="button" onClick={play} disabled={events.length < 2}>
+        {isPlaying ? 'Stop replay' : 'Replay history'}
       </button>
       <button
         type="button"
         data-key="]"
         onClick={() => to(index + 1)}
-        disabled={index >= moments.length - 1}
-        aria-label="The event after"
+        disabled={index >= events.length - 1}
+        aria-label="Next event"
       >
         <Icon path="M6 3l5 5l-5 5" />
       </button>
@@ -303,7 +303,7 @@ function Icon({ path }: { path: string }) {
   );
 }
 
-/** Everything that proves what happened, for checks without the control plane. */
+/** Downloads the evidence of an execution, which can be verified without the control plane. */
 function Evidence({ id }: { id: string }) {
   const [state, setState] = useState<'idle' | 'busy' | 'failed'>('idle');
   const save = () => {
@@ -315,7 +315,7 @@ function Evidence({ id }: { id: string }) {
   };
   return (
     <button type="button" onClick={save} disabled={state === 'busy'}>
-      {{ idle: 'Evidence', busy: 'Collecting…', failed: 'Failed: try again' }[state]}
+      {{ idle: 'Download evidence', busy: 'Downloading…', failed: 'Retry failed download' }[state]}
     </button>
   );
 }
@@ -326,13 +326,13 @@ function CopyLink() {
     const timer = setTimeout(() => setCopied(false), 2000);
     return () => clearTimeout(timer);
   }, [isCopied]);
-  // Browsers offer the clipboard to encrypted pages only.
+  // The clipboard API is available only in secure contexts.
   if (!navigator.clipboard) return null;
   return (
     <button
       type="button"
       onClick={() => navigator.clipboard.writeText(location.href).then(() => setCopied(true))}
-      title="A link to this execution, at this moment and step"
+      title="Copy a link to this execution, with the selected event and step"
     >
       {isCopied ? 'Copied' : 'Copy link'}
     </button>

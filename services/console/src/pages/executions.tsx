@@ -1,29 +1,29 @@
 import { memo } from 'preact/compat';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { get, may } from '../api/client';
-import { reached, useFeed } from '../api/shared';
+import { feedPosition, useFeed } from '../api/shared-feed';
 import type { ExecutionRecord, ExecutionSummary, Page } from '../api/types';
-import type { Deed } from '../model/many';
-import { standing } from '../model/words';
+import type { BulkAction } from '../model/bulk-actions';
+import { statusLabel } from '../model/labels';
 import { Bulk } from '../parts/bulk';
-import { filterOf, Search, useCounts, VIEWS } from '../parts/filters';
-import { Empty, Trouble, useLoad, useThrottled, Waiting } from '../parts/load';
+import { filterOf, SearchFilters, useCounts, VIEWS } from '../parts/filters';
+import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
 import { RowDetails } from '../parts/row-details';
-import { Line } from '../parts/said';
-import { Risk, Signal } from '../parts/signal';
-import { Age, When } from '../parts/time';
+import { Risk, StatusIcon } from '../parts/status-icon';
+import { Age, Timestamp } from '../parts/time';
+import { Line } from '../parts/untrusted-text';
 import { useLocation, withQuery } from '../router';
 
 const PAGE = 100;
 const PART = 50;
-/** The rows beside the first page that are asked for at once. */
+/** The maximum number of rows outside the first page that one refresh fetches. */
 const OTHERS = 50;
 const REFRESH_MS = 1000;
 
 export function Executions() {
   const url = useLocation();
   const view = VIEWS.find(({ key }) => key === url.searchParams.get('state'));
-  // A period begins when it is chosen: a list that lost its end while one reads would move.
+  // The start of a period is fixed when it is selected. Otherwise rows would drop out while the user reads.
   const common = useMemo(() => filterOf(url), [url.search]);
   const filter = { ...common, ...view?.filter };
   const key = JSON.stringify(filter);
@@ -33,13 +33,13 @@ export function Executions() {
   const [total, setTotal] = useState(0);
   const [next, setNext] = useState<string | null>();
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
-  /** Whether the selection is everything that fits the filter, on this page or not. */
-  const [isEveryone, setEveryone] = useState(false);
-  const [deed, setDeed] = useState<Deed>();
+  /** Whether the selection covers all executions that match the filter, including those on other pages. */
+  const [isAllMatching, setAllMatching] = useState(false);
+  const [action, setAction] = useState<BulkAction>();
   const counts = useCounts(common);
   const select = (ids: ReadonlySet<string>) => {
     setSelected(ids);
-    setEveryone(false);
+    setAllMatching(false);
   };
 
   const first = useLoad(key, (signal) =>
@@ -56,18 +56,18 @@ export function Executions() {
 
   const shown = useRef<ExecutionSummary[]>([]);
   shown.current = rows ?? [];
-  /** The executions of which the feed has told since the last refresh. */
+  /** The executions that the feed has reported since the last refresh. */
   const changed = useRef(new Set<string>());
   const current = useRef(key);
   current.current = key;
 
-  // The first page is asked for again, and what is known of each row changes in its place. Rows that are new
-  // wait until the reader wants them.
+  // Reloads the first page and updates each row in place. New rows are held back until the user chooses to
+  // show them.
   const refresh = useCallback(async () => {
     const page = await get<Page<ExecutionSummary>>('/v1/executions', {
       ...JSON.parse(key),
       limit: PAGE,
-      atLeast: reached(),
+      atLeast: feedPosition(),
     }).catch(() => undefined);
     if (!page || current.current !== key) return;
     const latest = new Map(page.items.map((item) => [item.executionId, item]));
@@ -77,7 +77,7 @@ export function Executions() {
     const added = page.items.filter(
       (item) => !known.has(item.executionId) && (item.createdAt ?? '') >= oldest,
     );
-    // Rows that are not on this page, or no longer in the list, still tell how they stand now.
+    // Also update rows that are outside the first page or no longer match the filter.
     const others = shown.current.filter(
       ({ executionId }) => changed.current.has(executionId) && !latest.has(executionId),
     );
@@ -95,7 +95,7 @@ export function Executions() {
   }, [key]);
   const refreshSoon = useThrottled(refresh, REFRESH_MS);
   useFeed({
-    take: (events) => {
+    onEvents: (events) => {
       for (const { type, correlationid } of events) {
         if (/\.(?:intent|plan|execution)\./.test(type)) changed.current.add(correlationid);
       }
@@ -121,12 +121,12 @@ export function Executions() {
     setRows((before) => [...(before ?? []), ...page.items]);
   };
   const showFresh = () => {
-    const asked = (row: ExecutionSummary) => Date.parse(row.createdAt ?? row.updatedAt);
-    setRows((before) => [...fresh, ...(before ?? [])].sort((a, b) => asked(b) - asked(a)));
+    const created = (row: ExecutionSummary) => Date.parse(row.createdAt ?? row.updatedAt);
+    setRows((before) => [...fresh, ...(before ?? [])].sort((a, b) => created(b) - created(a)));
     setFresh([]);
   };
   const toggle = useCallback((id: string) => {
-    setEveryone(false);
+    setAllMatching(false);
     setSelected((before) => {
       const after = new Set(before);
       if (!after.delete(id)) after.add(id);
@@ -141,22 +141,22 @@ export function Executions() {
     <>
       <div class="page-head">
         <h1>Executions</h1>
-        <Search url={url} />
+        <SearchFilters url={url} />
       </div>
-      <nav class="views" aria-label="States">
+      <nav class="views" aria-label="Filter by status">
         <a href={withQuery(url, { state: null })} aria-current={view ? undefined : 'true'}>
           <span>All</span>
           <b>{counts.of('all')}</b>
         </a>
-        {VIEWS.map(({ key: name, name: words, tone }) => (
+        {VIEWS.map(({ key: name, name: label, tone }) => (
           <a
             key={name}
             href={withQuery(url, { state: name })}
             aria-current={view?.key === name ? 'true' : undefined}
             class={counts.of(name) === '0' ? 'none' : undefined}
           >
-            <Signal tone={tone} size={14} />
-            <span>{words}</span>
+            <StatusIcon tone={tone} size={14} />
+            <span>{label}</span>
             <b>{counts.of(name)}</b>
           </a>
         ))}
@@ -168,16 +168,16 @@ export function Executions() {
           </button>
         )}
       </div>
-      {first.error && !first.isLoading && <Trouble error={first.error} retry={first.reload} />}
-      {!rows && first.isLoading && <Waiting rows={12} />}
+      {first.error && !first.isLoading && <ErrorState error={first.error} retry={first.reload} />}
+      {!rows && first.isLoading && <Skeleton rows={12} />}
       {rows?.length === 0 && !first.isLoading && (
-        <Empty title={isFiltered ? 'Nothing fits these filters' : 'Nothing was asked for yet'}>
+        <EmptyState title={isFiltered ? 'No executions match these filters' : 'No executions yet'}>
           {isFiltered ? (
             <a href="/executions">Show all executions</a>
           ) : (
-            'Executions appear here as soon as somebody submits an intent.'
+            'Executions appear here when an intent is submitted.'
           )}
-        </Empty>
+        </EmptyState>
       )}
       {rows && rows.length > 0 && (
         <>
@@ -191,18 +191,18 @@ export function Executions() {
               <span role="columnheader">
                 <input
                   type="checkbox"
-                  aria-label="Select all that are shown"
+                  aria-label="Select all loaded executions"
                   checked={isAll}
                   onChange={() => select(isAll ? new Set() : new Set(rows.map((row) => row.executionId)))}
                 />
               </span>
-              <span role="columnheader">Asked at</span>
-              <span role="columnheader">What was asked</span>
-              <span role="columnheader">State</span>
+              <span role="columnheader">Created</span>
+              <span role="columnheader">Request</span>
+              <span role="columnheader">Status</span>
               <span role="columnheader">Risk</span>
-              <span role="columnheader">By</span>
+              <span role="columnheader">Requester</span>
               <span role="columnheader" class="end">
-                Changed
+                Updated
               </span>
             </div>
             {partsOf(rows).map((part, index) => (
@@ -224,28 +224,28 @@ export function Executions() {
       {selected.size > 0 && (
         <div class="selection" role="region" aria-label="Selected executions">
           <p>
-            <b>{(isEveryone ? total : selected.size).toLocaleString('en')} selected</b>
-            {isAll && !isEveryone && total > selected.size && (
-              <button type="button" class="plain" onClick={() => setEveryone(true)}>
-                Select all {total.toLocaleString('en')} that fit
+            <b>{(isAllMatching ? total : selected.size).toLocaleString('en')} selected</b>
+            {isAll && !isAllMatching && total > selected.size && (
+              <button type="button" class="plain" onClick={() => setAllMatching(true)}>
+                Select all {total.toLocaleString('en')} matching
               </button>
             )}
           </p>
-          {may('execution.pause') && <Do name="pause" words="Pause" set={setDeed} />}
-          {may('execution.pause') && <Do name="resume" words="Resume" set={setDeed} />}
-          {may('execution.retry') && <Do name="retry" words="Retry" set={setDeed} />}
-          {may('execution.cancel') && <Do name="cancel" words="Cancel" set={setDeed} />}
+          {may('execution.pause') && <ActionButton name="pause" label="Pause" set={setAction} />}
+          {may('execution.pause') && <ActionButton name="resume" label="Resume" set={setAction} />}
+          {may('execution.retry') && <ActionButton name="retry" label="Retry" set={setAction} />}
+          {may('execution.cancel') && <ActionButton name="cancel" label="Cancel" set={setAction} />}
           <button type="button" class="plain" onClick={() => select(new Set())}>
-            Clear
+            Clear selection
           </button>
         </div>
       )}
-      {deed && (
+      {action && (
         <Bulk
-          deed={deed}
-          of={isEveryone ? filter : (rows ?? []).filter((row) => selected.has(row.executionId))}
+          action={action}
+          of={isAllMatching ? filter : (rows ?? []).filter((row) => selected.has(row.executionId))}
           close={() => {
-            setDeed(undefined);
+            setAction(undefined);
             select(new Set());
             refreshSoon();
           }}
@@ -255,38 +255,48 @@ export function Executions() {
   );
 }
 
-function Do({ name, words, set }: { name: Deed; words: string; set: (deed: Deed) => void }) {
+function ActionButton({
+  name,
+  label,
+  set,
+}: {
+  name: BulkAction;
+  label: string;
+  set: (action: BulkAction) => void;
+}) {
   return (
     <button type="button" onClick={() => set(name)}>
-      {words}…
+      {label}…
     </button>
   );
 }
 
-/** Browsers skip parts that are out of sight. Thousands of rows would each have to be looked at. */
+/** Groups rows so that the browser can skip offscreen groups instead of checking thousands of rows. */
 function partsOf(rows: ExecutionSummary[]): ExecutionSummary[][] {
   const parts = Math.ceil(rows.length / PART);
   return Array.from({ length: parts }, (_, part) => rows.slice(part * PART, (part + 1) * PART));
 }
 
-/** How rows stand now that the first page does not have. */
+/** Fetches the current state of rows that are not in the first page. */
 async function latestOf(rows: ExecutionSummary[]): Promise<ExecutionSummary[]> {
   if (rows.length === 0) return [];
   const executionId = rows.map((row) => row.executionId);
   try {
     return (await get<Page<ExecutionSummary>>('/v1/executions', { executionId, limit: OTHERS })).items;
   } catch {
-    // Older servers do not know this filter, and are asked for each.
-    const asked = rows.slice(0, 10).map(async (row) => {
+    // Older servers do not support this filter, so fetch each execution separately.
+    const requests = rows.slice(0, 10).map(async (row) => {
       const { execution } = await get<{ execution: ExecutionRecord }>(`/v1/executions/${row.executionId}`);
       const { status, waitingFor = [], updatedAt, failure } = execution;
       return { ...row, status, waitingFor, updatedAt, errorCode: failure?.code ?? null };
     });
-    return (await Promise.allSettled(asked)).flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
+    return (await Promise.allSettled(requests)).flatMap((one) =>
+      one.status === 'fulfilled' ? one.value : [],
+    );
   }
 }
 
-/** Keeps the same object where nothing changed, so that the row is not drawn again. */
+/** Keeps the same object if nothing changed, so that the row does not re-render. */
 function newer(before: ExecutionSummary, after: ExecutionSummary | undefined): ExecutionSummary {
   return after && JSON.stringify(after) !== JSON.stringify(before) ? after : before;
 }
@@ -301,8 +311,8 @@ const Row = memo(
     isSelected: boolean;
     toggle: (id: string) => void;
   }) => {
-    const { tone, word } = standing(row);
-    const asked = row.createdAt ?? row.updatedAt;
+    const { tone, label } = statusLabel(row);
+    const created = row.createdAt ?? row.updatedAt;
     const [isOpen, open] = useState(false);
     return (
       <>
@@ -317,7 +327,7 @@ const Row = memo(
             />
           </span>
           <span role="cell" class="time">
-            <When at={asked} />
+            <Timestamp at={created} />
           </span>
           <span role="cell" class="what">
             <a href={`/executions/${row.executionId}`}>
@@ -330,11 +340,11 @@ const Row = memo(
               class="plain"
               data-key="w"
               aria-expanded={isOpen}
-              title="What it waits for"
+              title="Show status details"
               onClick={() => open(!isOpen)}
             >
-              <Signal tone={tone} />
-              <span>{word}</span>
+              <StatusIcon tone={tone} />
+              <span>{label}</span>
               <svg class="chevron" width="8" height="8" viewBox="0 0 8 8" aria-hidden="true">
                 <path d="M1 2.5l3 3l3-3" />
               </svg>
@@ -356,7 +366,7 @@ const Row = memo(
   },
 );
 
-/** Loads the next rows when the reader comes near the end. */
+/** Loads the next page when the user scrolls near the end. */
 function More({
   shown,
   total,
@@ -393,7 +403,7 @@ function More({
       </span>
       {load && (
         <button type="button" ref={button} onClick={run} disabled={state === 'busy'}>
-          {state === 'busy' ? 'Loading…' : state === 'failed' ? 'Try again' : 'Show more'}
+          {state === 'busy' ? 'Loading…' : state === 'failed' ? 'Retry' : 'Show more'}
         </button>
       )}
     </div>

@@ -1,24 +1,24 @@
 import { useEffect, useState } from 'preact/hooks';
 import { get, may } from '../api/client';
 import type { ServiceHealth } from '../api/types';
-import { sentenceCase, type Tone } from '../model/words';
+import { sentenceCase, type Tone } from '../model/labels';
 import { Holds } from '../parts/holds';
-import { Empty, Trouble, useLoad, Waiting } from '../parts/load';
-import { Message } from '../parts/said';
-import { Standing } from '../parts/track-map';
+import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
+import { StatusBadge } from '../parts/plan-timeline';
+import { Message } from '../parts/untrusted-text';
 
-const ASKED_EVERY_MS = 5000;
+const POLL_INTERVAL_MS = 5000;
 
-/** The work of each service, for readers who do not know them by name. */
-const DOES: Record<string, string> = {
-  intake: 'takes requests and votes',
-  planner: 'makes plans',
-  verifier: 'asks policy',
-  executor: 'runs the steps',
-  projector: 'answers queries',
+/** A description of each service, for users who do not know the services by name. */
+const DESCRIPTIONS: Record<string, string> = {
+  intake: 'accepts requests and votes',
+  planner: 'creates plans',
+  verifier: 'evaluates policy',
+  executor: 'runs steps',
+  projector: 'serves queries',
 };
 
-/** Events and messages that a service may be behind without anybody noticing. */
+/** The backlog of events or messages that a service can have before it is reported as lagging. */
 const LAG = 1000;
 
 export function Health() {
@@ -27,57 +27,61 @@ export function Health() {
   );
   const [round, setRound] = useState(0);
   useEffect(() => {
-    const ask = () => {
+    const poll = () => {
       if (document.visibilityState !== 'visible') return;
       reload();
       setRound((round) => round + 1);
     };
-    const timer = setInterval(ask, ASKED_EVERY_MS);
+    const timer = setInterval(poll, POLL_INTERVAL_MS);
     return () => clearInterval(timer);
   }, [reload]);
   const services = value?.services ?? [];
-  const faulty = services.filter((service) => standing(service).tone === 'failed').length;
+  const unhealthy = services.filter((service) => healthLabel(service).tone === 'failed').length;
   return (
     <>
       <div class="page-head">
         <h1>Health</h1>
         {value && (
           <p class="quiet">
-            {faulty > 0
-              ? `${faulty === 1 ? 'One service needs' : `${faulty} services need`} somebody to look at it.`
-              : 'Every service is at work.'}
+            {unhealthy > 0
+              ? `${unhealthy === 1 ? '1 service needs' : `${unhealthy} services need`} attention.`
+              : 'All services are running.'}
           </p>
         )}
       </div>
       {may('execution.read') && <Holds round={round} />}
-      {error !== undefined && !isLoading && <Trouble error={error} retry={reload} />}
-      {!value && isLoading && <Waiting rows={5} />}
-      {value && services.length === 0 && <Empty title="No service is known" />}
+      {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
+      {!value && isLoading && <Skeleton rows={5} />}
+      {value && services.length === 0 && <EmptyState title="No services found" />}
       <ul class="services">
         {services.map((service) => (
           <li key={service.service}>
             <header>
               <h2>{service.service}</h2>
-              <p>{DOES[service.service]}</p>
-              <Standing {...standing(service)} />
+              <p>{DESCRIPTIONS[service.service]}</p>
+              <StatusBadge {...healthLabel(service)} />
             </header>
             <dl>
-              <Figure
+              <Metric
                 name="Connections"
                 value={service.connections}
-                title="To the broker: each process has one or two"
+                title="Broker connections. Each process has one or two."
               />
-              <Figure name="Waiting" value={service.waiting} title="Messages that nobody has taken" />
-              <Figure
-                name="Under way"
+              <Metric name="Queued" value={service.waiting} title="Messages not yet delivered to a process" />
+              <Metric
+                name="In flight"
                 value={service.underWay}
-                title="Messages that were taken and are not done"
+                title="Messages delivered but not yet processed"
               />
-              <Figure name="Behind" value={service.behind} title="Events of the log that it has not read" />
+              <Metric
+                name="Lag"
+                value={service.behind}
+                title="Events in the log that the service has not read yet"
+              />
             </dl>
             {service.state === 'away' && (
               <p class="note note-failed">
-                No process of it is connected. Start one, and it goes on where it was.
+                No process of this service is connected. Start one to resume where the service left off.
               </p>
             )}
             {Object.entries(service.reasons ?? {}).map(([topic, reason]) => (
@@ -92,14 +96,14 @@ export function Health() {
   );
 }
 
-function standing({ state, reasons, waiting, behind }: ServiceHealth): { tone: Tone; word: string } {
-  if (state === 'away') return { tone: 'failed', word: 'Away' };
-  if (Object.keys(reasons ?? {}).length > 0) return { tone: 'failed', word: 'Not ready' };
-  if (Math.max(waiting ?? 0, behind ?? 0) > LAG) return { tone: 'held', word: 'Catching up' };
-  return state === 'running' ? { tone: 'done', word: 'At work' } : { tone: 'idle', word: 'Not known' };
+function healthLabel({ state, reasons, waiting, behind }: ServiceHealth): { tone: Tone; label: string } {
+  if (state === 'away') return { tone: 'failed', label: 'Offline' };
+  if (Object.keys(reasons ?? {}).length > 0) return { tone: 'failed', label: 'Not ready' };
+  if (Math.max(waiting ?? 0, behind ?? 0) > LAG) return { tone: 'held', label: 'Catching up' };
+  return state === 'running' ? { tone: 'done', label: 'Running' } : { tone: 'idle', label: 'Unknown' };
 }
 
-function Figure({ name, value, title }: { name: string; value: number | null | undefined; title?: string }) {
+function Metric({ name, value, title }: { name: string; value: number | null | undefined; title?: string }) {
   if (value === null || value === undefined) return null;
   return (
     <div title={title}>

@@ -1,14 +1,14 @@
 import { useState } from 'preact/hooks';
-import { get, may, Problem, post, wordsOf } from '../api/client';
+import { ApiError, errorMessage, get, may, post } from '../api/client';
 import { eventOf, follow } from '../api/feed';
-import { reached, useFeed } from '../api/shared';
+import { feedPosition, useFeed } from '../api/shared-feed';
 import type { FeedEvent, Incident, Page } from '../api/types';
-import { sentenceCase } from '../model/words';
-import { Dialog, FormEnd } from '../parts/dialog';
-import { Empty, Trouble, useLoad, useThrottled, Waiting } from '../parts/load';
-import { Message, Said } from '../parts/said';
-import { Signal } from '../parts/signal';
-import { Age, When } from '../parts/time';
+import { sentenceCase } from '../model/labels';
+import { Dialog, FormFooter } from '../parts/dialog';
+import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { StatusIcon } from '../parts/status-icon';
+import { Age, Timestamp } from '../parts/time';
+import { Message, UntrustedText } from '../parts/untrusted-text';
 import { useLocation, withQuery } from '../router';
 
 interface List extends Page<Incident> {
@@ -26,11 +26,11 @@ export function Incidents() {
   const status = isAll ? null : 'open';
   const { value, error, isLoading, reload } = useLoad(`${status} ${count}`, async (signal): Promise<List> => {
     try {
-      const query = { status, limit: Math.min(count, 500), atLeast: reached() };
+      const query = { status, limit: Math.min(count, 500), atLeast: feedPosition() };
       return await get<List>('/v1/incidents', query, signal);
     } catch (error) {
-      if (!(error instanceof Problem) || ![404, 405].includes(error.status)) throw error;
-      // An older server has no list, but its log has them all.
+      if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;
+      // Older servers have no list endpoint, but their log contains every incident.
       const items = await fromLog(signal);
       const open = items.filter((one) => one.status === 'open');
       return { items: isAll ? items : open, total: items.length, open: open.length };
@@ -38,7 +38,7 @@ export function Incidents() {
   });
   const soon = useThrottled(reload, REFRESH_MS);
   useFeed({
-    take: (events) => events.some(({ type }) => type.includes('.incident.')) && soon(),
+    onEvents: (events) => events.some(({ type }) => type.includes('.incident.')) && soon(),
     restart: (position) => value && value.position !== position && soon(),
   });
   const items = value?.items ?? [];
@@ -46,7 +46,7 @@ export function Incidents() {
     <>
       <div class="page-head">
         <h1>Incidents</h1>
-        <nav class="choice" aria-label="Which">
+        <nav class="choice" aria-label="Filter by status">
           <a href={withQuery(url, { all: null })} aria-current={isAll ? undefined : 'true'}>
             Open{value?.open ? ` ${value.open.toLocaleString('en')}` : ''}
           </a>
@@ -55,12 +55,12 @@ export function Incidents() {
           </a>
         </nav>
       </div>
-      {error !== undefined && !isLoading && <Trouble error={error} retry={reload} />}
-      {!value && isLoading && <Waiting rows={3} />}
+      {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
+      {!value && isLoading && <Skeleton rows={3} />}
       {value && items.length === 0 && (
-        <Empty title={isAll ? 'No incident yet' : 'No open incident'}>
-          Everything that was sent could be read, and every history holds together.
-        </Empty>
+        <EmptyState title={isAll ? 'No incidents yet' : 'No open incidents'}>
+          All messages were readable, and all event histories are consistent.
+        </EmptyState>
       )}
       <ul class="incidents">
         {items.map((incident) => (
@@ -72,7 +72,7 @@ export function Incidents() {
           Show more
         </button>
       )}
-      {chosen && <Resolve incident={chosen} close={() => choose(undefined)} again={reload} />}
+      {chosen && <Resolve incident={chosen} close={() => choose(undefined)} refresh={reload} />}
     </>
   );
 }
@@ -81,7 +81,7 @@ function Row({ incident, choose }: { incident: Incident; choose: (incident: Inci
   const isOpen = incident.status === 'open';
   return (
     <li class={isOpen ? undefined : 'over'} data-row tabIndex={-1}>
-      <Signal tone={isOpen ? 'failed' : 'done'} size={20} />
+      <StatusIcon tone={isOpen ? 'failed' : 'done'} size={20} />
       <div>
         <h2>{incident.code.replaceAll('_', ' ').toLowerCase()}</h2>
         <p>
@@ -95,17 +95,17 @@ function Row({ incident, choose }: { incident: Incident; choose: (incident: Inci
         <p class="facts">
           <About incident={incident} />
           <span>
-            told by <b>{incident.service}</b>
+            reported by <b>{incident.service}</b>
           </span>
           <span>
-            <When at={incident.raisedAt} />, <Age at={incident.raisedAt} /> ago
+            <Timestamp at={incident.raisedAt} />, <Age at={incident.raisedAt} /> ago
           </span>
           {incident.resolvedAt && (
             <span>
-              resolved by <b>{incident.resolvedBy}</b>, <When at={incident.resolvedAt} />
+              resolved by <b>{incident.resolvedBy}</b>, <Timestamp at={incident.resolvedAt} />
               {incident.reason && (
                 <>
-                  : <Said text={incident.reason} length={200} />
+                  : <UntrustedText text={incident.reason} length={200} />
                 </>
               )}
             </span>
@@ -114,7 +114,7 @@ function Row({ incident, choose }: { incident: Incident; choose: (incident: Inci
       </div>
       {isOpen && may('incident.resolve') && (
         <button type="button" onClick={() => choose(incident)}>
-          Resolve…
+          Resolve incident…
         </button>
       )}
     </li>
@@ -123,12 +123,20 @@ function Row({ incident, choose }: { incident: Incident; choose: (incident: Inci
 
 function About({ incident: { about, executionId } }: { incident: Incident }) {
   const id = executionId ?? /\/execution\/([^/]+)$/.exec(about)?.[1];
-  return <span>about {id ? <a href={`/executions/${id}`}>{id}</a> : <code>{about}</code>}</span>;
+  return <span>affects {id ? <a href={`/executions/${id}`}>{id}</a> : <code>{about}</code>}</span>;
 }
 
-function Resolve({ incident, close, again }: { incident: Incident; close: () => void; again: () => void }) {
+function Resolve({
+  incident,
+  close,
+  refresh,
+}: {
+  incident: Incident;
+  close: () => void;
+  refresh: () => void;
+}) {
   const [reason, setReason] = useState('');
-  const [trouble, setTrouble] = useState('');
+  const [failure, setFailure] = useState('');
   const [isBusy, setBusy] = useState(false);
   const send = async (event: Event) => {
     event.preventDefault();
@@ -136,33 +144,33 @@ function Resolve({ incident, close, again }: { incident: Incident; close: () => 
     try {
       const body = reason.trim() ? { reason: reason.trim() } : {};
       await post(`/v1/incidents/${incident.incidentId}/resolve`, body);
-      again();
+      refresh();
       close();
     } catch (error) {
-      setTrouble(wordsOf(error));
+      setFailure(errorMessage(error));
       setBusy(false);
     }
   };
   return (
-    <Dialog title="Is this resolved?" close={close}>
+    <Dialog title="Resolve this incident?" close={close}>
       <form onSubmit={send}>
         <p>
-          The services look at it again. If the fault is still there, a new incident tells so. Others with the
-          same cause are resolved too.
+          The services check again and raise a new incident if the problem persists. Other incidents with the
+          same cause are also resolved.
         </p>
         <label class="field">
-          What was done, for the record
+          Action taken (optional)
           <input value={reason} maxLength={500} onInput={(event) => setReason(event.currentTarget.value)} />
         </label>
-        <FormEnd close={close} trouble={trouble} isOff={isBusy}>
-          Resolve it
-        </FormEnd>
+        <FormFooter close={close} failure={failure} isDisabled={isBusy}>
+          Resolve incident
+        </FormFooter>
       </form>
     </Dialog>
   );
 }
 
-/** A log without news for this time has told everything. */
+/** The log is considered fully read after this long without an event. */
 const QUIET_MS = 1200;
 
 function fromLog(signal: AbortSignal): Promise<Incident[]> {
@@ -175,7 +183,7 @@ function fromLog(signal: AbortSignal): Promise<Incident[]> {
     };
     const stop = follow('/v1/events?type=incident.*', {
       after: 'v1',
-      take: ({ events }) => {
+      onEvents: ({ events }) => {
         clearTimeout(timer);
         timer = setTimeout(end, QUIET_MS);
         for (const event of events.map(eventOf)) {

@@ -2,16 +2,16 @@ import { memo } from 'preact/compat';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { address } from '../api/client';
 import { eventOf, follow } from '../api/feed';
-import { reached, useFeed } from '../api/shared';
+import { feedPosition, useFeed } from '../api/shared-feed';
 import type { FeedEvent } from '../api/types';
 import { budgetName } from '../model/budget';
-import { type Moment, momentOfFeed } from '../model/history';
-import { eventTone, happening } from '../model/words';
-import { Empty, useThrottled, Waiting } from '../parts/load';
-import { Line } from '../parts/said';
-import { Signal } from '../parts/signal';
-import { When } from '../parts/time';
+import { fromFeedEvent, type HistoryEvent } from '../model/history';
+import { describeEvent, eventTone } from '../model/labels';
+import { EmptyState, Skeleton, useThrottled } from '../parts/load';
+import { StatusIcon } from '../parts/status-icon';
+import { Timestamp } from '../parts/time';
 import { useTitles } from '../parts/titles';
+import { Line } from '../parts/untrusted-text';
 import { Raw } from '../parts/value';
 import { useLocation, withQuery } from '../router';
 
@@ -23,7 +23,7 @@ interface Kind {
 const KINDS: Record<string, Kind> = {
   plans: { name: 'Requests and plans', types: ['intent.*', 'plan.*'] },
   people: {
-    name: 'People',
+    name: 'User actions',
     types: [
       'execution.approved',
       'execution.rejected',
@@ -35,22 +35,22 @@ const KINDS: Record<string, Kind> = {
     ],
   },
   steps: { name: 'Steps', types: ['execution.step.*'] },
-  ends: { name: 'Ends', types: ['execution.completed', 'execution.failed', 'plan.rejected'] },
+  ends: { name: 'Outcomes', types: ['execution.completed', 'execution.failed', 'plan.rejected'] },
   rules: { name: 'Skills and policies', types: ['skill.*', 'policy.*'] },
   budgets: { name: 'Budgets', types: ['budget.*'] },
   incidents: { name: 'Incidents', types: ['incident.*'] },
 };
 
-/** The events that the page begins with, and those that each wish for more adds. */
-const BACK = 300;
+/** The number of events loaded initially, and with each request for older events. */
+const INITIAL_EVENTS = 300;
 const MORE = 1000;
-/** A feed that is silent for this time has told what was stored, even if it never said so. */
+/** Stored events are considered fully read after this much silence, even without confirmation. */
 const QUIET_MS = 2000;
 const PART = 50;
-/** The rows whose executions are named. */
-const NAMED = 50;
-/** The most events that are kept. Readers who want to see more look at fewer kinds. */
-const KEPT = 5000;
+/** The number of rows for which execution titles are loaded. */
+const TITLED_ROWS = 50;
+/** The maximum number of events kept in memory. To see more, users filter by type. */
+const MAX_EVENTS = 5000;
 
 const nameOf = ({ type }: FeedEvent) => type.replace(/^controlPlane\./, '');
 
@@ -59,7 +59,7 @@ const isOf = ({ types }: Kind, event: FeedEvent) =>
     type.endsWith('*') ? nameOf(event).startsWith(type.slice(0, -1)) : nameOf(event) === type,
   );
 
-/** Everything that was written, the newest first. */
+/** The event log, newest first. */
 export function Log() {
   const url = useLocation();
   const chosen = url.searchParams.get('kind') ?? '';
@@ -67,10 +67,10 @@ export function Log() {
     <>
       <div class="page-head">
         <h1>Log</h1>
-        <p class="quiet">Every event of the workspace, as it was stored.</p>
+        <p class="quiet">All events in this workspace, exactly as stored.</p>
       </div>
-      <nav class="files kinds" aria-label="Kinds of events">
-        {Object.entries({ '': { name: 'Everything' }, ...KINDS }).map(([key, { name }]) => (
+      <nav class="files kinds" aria-label="Filter by event type">
+        {Object.entries({ '': { name: 'All events' }, ...KINDS }).map(([key, { name }]) => (
           <a
             key={key}
             href={withQuery(url, { kind: key })}
@@ -89,7 +89,7 @@ function Stream({ kind }: { kind: Kind | undefined }) {
   const [events, setEvents] = useState<FeedEvent[]>([]);
   const [fresh, setFresh] = useState<FeedEvent[]>([]);
   const [state, setState] = useState<'reading' | 'idle' | 'beginning'>('reading');
-  /** The position that the page begins at. */
+  /** The position of the oldest loaded event. */
   const start = useRef<string | undefined>(undefined);
   const known = useRef(new Set<string>());
   const stop = useRef<() => void>(() => undefined);
@@ -106,7 +106,7 @@ function Stream({ kind }: { kind: Kind | undefined }) {
     let timer: ReturnType<typeof setTimeout>;
     const end = () => {
       stop.current();
-      // Nothing stands before the beginning.
+      // If the start position did not move, this is the beginning of the log.
       const isBeginning = begin !== undefined && begin === start.current;
       start.current = begin ?? start.current;
       setEvents((before) => [...before, ...found].sort((a, b) => Date.parse(b.time) - Date.parse(a.time)));
@@ -116,13 +116,13 @@ function Stream({ kind }: { kind: Kind | undefined }) {
       begin: (position) => {
         begin = position;
       },
-      take: (batch) => {
+      onEvents: (batch) => {
         const added = unknown(batch.events.map(eventOf));
         found.push(...added);
         clearTimeout(timer);
-        // What comes after this is on the page already, or will come by the shared feed.
-        const isMet = added.length < batch.events.length || batch.to === reached();
-        if (isMet || found.length >= KEPT) end();
+        // Later events are already on the page, or will arrive through the shared feed.
+        const isCaughtUp = added.length < batch.events.length || batch.to === feedPosition();
+        if (isCaughtUp || found.length >= MAX_EVENTS) end();
         else timer = setTimeout(end, QUIET_MS);
       },
     });
@@ -132,17 +132,17 @@ function Stream({ kind }: { kind: Kind | undefined }) {
     };
   };
   useEffect(() => {
-    read(undefined, BACK);
+    read(undefined, INITIAL_EVENTS);
     return () => stop.current();
   }, []);
 
-  const tell = useThrottled(() => setFresh([...waiting.current]), 300);
+  const updateFreshCount = useThrottled(() => setFresh([...waiting.current]), 300);
   useFeed({
-    take: (all) => {
+    onEvents: (all) => {
       const wanted = unknown(kind ? all.filter((event) => isOf(kind, event)) : all);
       if (wanted.length === 0) return;
-      waiting.current = [...waiting.current, ...wanted].slice(-KEPT);
-      tell();
+      waiting.current = [...waiting.current, ...wanted].slice(-MAX_EVENTS);
+      updateFreshCount();
     },
     restart: () => undefined,
   });
@@ -150,12 +150,12 @@ function Stream({ kind }: { kind: Kind | undefined }) {
     const added = waiting.current.reverse();
     waiting.current = [];
     setFresh([]);
-    setEvents((before) => [...added, ...before].slice(0, KEPT));
+    setEvents((before) => [...added, ...before].slice(0, MAX_EVENTS));
   };
   const titles = useTitles(
     useMemo(() => events.filter(isOfExecution).map(({ correlationid }) => correlationid), [events]).slice(
       0,
-      NAMED,
+      TITLED_ROWS,
     ),
   );
   const parts = Math.ceil(events.length / PART);
@@ -168,9 +168,9 @@ function Stream({ kind }: { kind: Kind | undefined }) {
           </button>
         )}
       </div>
-      {events.length === 0 && state === 'reading' && <Waiting rows={12} />}
+      {events.length === 0 && state === 'reading' && <Skeleton rows={12} />}
       {events.length === 0 && state !== 'reading' && (
-        <Empty title="Nothing of this kind lately">New events appear here at once.</Empty>
+        <EmptyState title="No recent events of this type">New events appear here automatically.</EmptyState>
       )}
       {Array.from({ length: parts }, (_, part) => (
         <ol key={part} class="log">
@@ -181,10 +181,10 @@ function Stream({ kind }: { kind: Kind | undefined }) {
       ))}
       <div class="more-rows">
         {state === 'beginning' ? (
-          <span>This is the beginning.</span>
+          <span>No older events.</span>
         ) : (
           <button type="button" disabled={state === 'reading'} onClick={() => read(start.current, MORE)}>
-            {state === 'reading' ? 'Reading…' : 'Show older events'}
+            {state === 'reading' ? 'Loading…' : 'Show older events'}
           </button>
         )}
       </div>
@@ -196,44 +196,44 @@ const isOfExecution = (event: FeedEvent) => /^(?:intent|plan|execution)\./.test(
 
 const Entry = memo(({ event, title }: { event: FeedEvent; title: string | undefined }) => {
   const [isOpen, open] = useState(false);
-  const moment: Moment = momentOfFeed(event, 'received');
+  const entry: HistoryEvent = fromFeedEvent(event, 'received');
   const id = event.correlationid;
   return (
     <li class="log-row" data-row>
       <span class="time">
-        <When at={moment.at} />
+        <Timestamp at={entry.at} />
       </span>
-      <Signal tone={eventTone(moment)} size={14} />
+      <StatusIcon tone={eventTone(entry)} size={14} />
       <span class="event-what">
-        {moment.stepId && <bdi class="event-step">{moment.stepId}</bdi>}
-        {moment.actorId && <b>{moment.actorId} </b>}
-        {happening(moment)}
+        {entry.stepId && <bdi class="event-step">{entry.stepId}</bdi>}
+        {entry.actorId && <b>{entry.actorId} </b>}
+        {describeEvent(entry)}
       </span>
       <span class="log-about">
         {isOfExecution(event) ? (
-          <a href={`/executions/${id}?version=${moment.version}`}>
+          <a href={`/executions/${id}?version=${entry.version}`}>
             <Line text={title ?? id} />
           </a>
-        ) : typeof moment.data.hash === 'string' ? (
-          <a href={`/policies?bundle=${moment.data.hash}`}>{moment.data.hash.slice(0, 12)}</a>
+        ) : typeof entry.data.hash === 'string' ? (
+          <a href={`/policies?bundle=${entry.data.hash}`}>{entry.data.hash.slice(0, 12)}</a>
         ) : (
-          <Line text={subject(moment) || id} />
+          <Line text={subject(entry) || id} />
         )}
       </span>
       <button type="button" class="plain event-more" aria-expanded={isOpen} onClick={() => open(!isOpen)}>
-        {moment.event}
+        {entry.event}
       </button>
       {isOpen && (
         <div class="event-data">
           <p>
-            Event {moment.version} of <code>{id}</code>, written by <b>{moment.service}</b>
-            {moment.hash && (
+            Event {entry.version} of <code>{id}</code>, written by <b>{entry.service}</b>
+            {entry.hash && (
               <>
-                , hash <code>{moment.hash}</code>
+                , hash <code>{entry.hash}</code>
               </>
             )}
           </p>
-          <Raw value={moment.data} />
+          <Raw value={entry.data} />
         </div>
       )}
     </li>
@@ -241,7 +241,7 @@ const Entry = memo(({ event, title }: { event: FeedEvent; title: string | undefi
 });
 
 /** The subject of an event that belongs to no execution. */
-function subject({ event, data }: Moment): string {
+function subject({ event, data }: HistoryEvent): string {
   if (event === 'budget.updated') return budgetName(data);
   const name = data.key ?? data.skillKey ?? data.about;
   return [name, data.version].filter((part) => typeof part === 'string').join(' ');

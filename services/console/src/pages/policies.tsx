@@ -2,24 +2,24 @@ import { get } from '../api/client';
 import { type Json, printJson } from '../api/json';
 import type { Bundle, BundleSummary, Finding, Page } from '../api/types';
 import { changesOf, type Line } from '../model/diff';
-import type { Tone } from '../model/words';
+import type { Tone } from '../model/labels';
 import { Cedar } from '../parts/cedar';
-import { Empty, Trouble, useLoad, Waiting } from '../parts/load';
-import { When } from '../parts/time';
-import { Standing } from '../parts/track-map';
+import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
+import { StatusBadge } from '../parts/plan-timeline';
+import { Timestamp } from '../parts/time';
 import { useLocation, withQuery } from '../router';
 
-const STATES: Record<BundleSummary['status'], { tone: Tone; word: string }> = {
-  active: { tone: 'done', word: 'Decides now' },
-  requested: { tone: 'active', word: 'Being checked' },
-  replaced: { tone: 'idle', word: 'Replaced' },
-  refused: { tone: 'refused', word: 'Refused' },
+const STATES: Record<BundleSummary['status'], { tone: Tone; label: string }> = {
+  active: { tone: 'done', label: 'Active' },
+  requested: { tone: 'active', label: 'Validating' },
+  replaced: { tone: 'idle', label: 'Replaced' },
+  refused: { tone: 'refused', label: 'Rejected' },
 };
 
-/** The name under which the changes stand among the files. No file has it. */
+/** The `file` value of the changes tab. It cannot collide with a file name. */
 const CHANGES = '*';
 
-interface Text {
+interface BundleResponse {
   bundle: Bundle;
   summary: BundleSummary;
   findings: Finding[];
@@ -30,54 +30,54 @@ export function Policies() {
   const list = useLoad('policies', (signal) =>
     get<Page<BundleSummary>>('/v1/policies', { limit: 100 }, signal),
   );
-  const asked = url.searchParams.get('bundle');
+  const requestedHash = url.searchParams.get('bundle');
   const active = list.value?.items.find(({ status }) => status === 'active');
-  const hash = asked ?? active?.hash ?? list.value?.items[0]?.hash;
+  const hash = requestedHash ?? active?.hash ?? list.value?.items[0]?.hash;
   const text = useLoad(`policy ${hash}`, async (signal) =>
-    hash ? get<Text>(`/v1/policies/${hash}`, {}, signal) : undefined,
+    hash ? get<BundleResponse>(`/v1/policies/${hash}`, {}, signal) : undefined,
   );
   const files = Object.entries(text.value?.bundle.policies ?? {});
   const chosen = url.searchParams.get('file');
   const file = files.find(([name]) => name === chosen) ?? files[0];
   const items = list.value?.items ?? [];
   const at = items.findIndex((bundle) => bundle.hash === hash);
-  /** The bundle that decided before this one. */
-  const former = items.slice(at + 1).find(({ status }) => status === 'replaced' || status === 'active');
-  const showsChanges = chosen === CHANGES && former !== undefined;
-  if (list.error) return <Trouble error={list.error} retry={list.reload} />;
-  if (!list.value) return <Waiting />;
+  /** The bundle that was active before this one. */
+  const previous = items.slice(at + 1).find(({ status }) => status === 'replaced' || status === 'active');
+  const showsChanges = chosen === CHANGES && previous !== undefined;
+  if (list.error) return <ErrorState error={list.error} retry={list.reload} />;
+  if (!list.value) return <Skeleton />;
   return (
     <>
       <div class="page-head">
         <h1>Policies</h1>
         {hash && (
           <a class="button" href={withQuery(url, { try: '1', bundle: hash })}>
-            Try a change…
+            Simulate changes…
           </a>
         )}
       </div>
       {list.value.items.length === 0 ? (
-        <Empty title="No policy is active">
-          Nothing runs without one. An administrator activates one with{' '}
+        <EmptyState title="No active policy">
+          Executions require an active policy. An administrator can activate one with{' '}
           <code>controlplane policy activate</code>.
-        </Empty>
+        </EmptyState>
       ) : (
         <div class="policies">
-          <ol class="bundles" aria-label="What decided, and when">
+          <ol class="bundles" aria-label="Policy history">
             {list.value.items.map((bundle) => (
               <li key={`${bundle.hash} ${bundle.requestedAt}`} data-row>
                 <a
                   href={withQuery(url, { bundle: bundle.hash, file: null })}
                   aria-current={bundle.hash === hash ? 'true' : undefined}
                 >
-                  <Standing {...(STATES[bundle.status] ?? { tone: 'idle', word: bundle.status })} />
+                  <StatusBadge {...(STATES[bundle.status] ?? { tone: 'idle', label: bundle.status })} />
                   <code>{bundle.hash.slice(0, 12)}</code>
                   <small>
-                    by <b>{bundle.requestedBy}</b>, <When at={bundle.answeredAt ?? bundle.requestedAt} />
+                    by <b>{bundle.requestedBy}</b>, <Timestamp at={bundle.answeredAt ?? bundle.requestedAt} />
                     {bundle.replacedAt && (
                       <>
                         {' '}
-                        until <When at={bundle.replacedAt} />
+                        until <Timestamp at={bundle.replacedAt} />
                       </>
                     )}
                   </small>
@@ -85,9 +85,9 @@ export function Policies() {
               </li>
             ))}
           </ol>
-          <section class="bundle" aria-label="The text">
-            {text.error !== undefined && <Trouble error={text.error} retry={text.reload} />}
-            {!text.value && text.isLoading && <Waiting />}
+          <section class="bundle" aria-label="Policy source">
+            {text.error !== undefined && <ErrorState error={text.error} retry={text.reload} />}
+            {!text.value && text.isLoading && <Skeleton />}
             {text.value && (
               <>
                 {text.value.findings.length > 0 && (
@@ -101,12 +101,12 @@ export function Policies() {
                 )}
                 <Thresholds bundle={text.value.bundle} />
                 <nav class="files" aria-label="Files">
-                  {former && (
+                  {previous && (
                     <a
                       href={withQuery(url, { file: CHANGES })}
                       aria-current={showsChanges ? 'true' : undefined}
                     >
-                      What changed
+                      Changes
                     </a>
                   )}
                   {files.map(([name]) => (
@@ -119,7 +119,7 @@ export function Policies() {
                     </a>
                   ))}
                 </nav>
-                {showsChanges && <Changes now={text.value.bundle} former={former.hash} />}
+                {showsChanges && <Changes now={text.value.bundle} previous={previous.hash} />}
                 {!showsChanges && file && <Cedar source={file[1]} />}
               </>
             )}
@@ -130,15 +130,15 @@ export function Policies() {
   );
 }
 
-/** The differences between a bundle and the one before it. */
-function Changes({ now, former }: { now: Bundle; former: string }) {
-  const { value, error, reload } = useLoad(`policy ${former}`, (signal) =>
-    get<Text>(`/v1/policies/${former}`, {}, signal),
+/** The diff between a bundle and its predecessor. */
+function Changes({ now, previous }: { now: Bundle; previous: string }) {
+  const { value, error, reload } = useLoad(`policy ${previous}`, (signal) =>
+    get<BundleResponse>(`/v1/policies/${previous}`, {}, signal),
   );
-  if (error) return <Trouble error={error} retry={reload} />;
-  if (!value) return <Waiting />;
+  if (error) return <ErrorState error={error} retry={reload} />;
+  if (!value) return <Skeleton />;
   const changed = Object.entries(textsOf(now, value.bundle)).filter(([, lines]) => lines.length > 0);
-  if (changed.length === 0) return <Empty title="Nothing is different" />;
+  if (changed.length === 0) return <EmptyState title="No changes" />;
   return (
     <>
       {changed.map(([name, lines]) => (
@@ -159,7 +159,7 @@ function Changes({ now, former }: { now: Bundle; former: string }) {
 
 const SIGNS = { same: ' ', added: '+', removed: '−', skipped: '⋯' };
 
-/** The changed lines of each file, and of everything else that a bundle has. */
+/** Returns the diff of each policy file, and of the bundle's other content. */
 function textsOf(now: Bundle, before: Bundle): Record<string, Line[]> {
   const rest = ({ policies: _, schema = '', ...others }: Bundle) => ({
     'thresholds and trust': printJson(others as unknown as Json),

@@ -1,17 +1,17 @@
 import { useState } from 'preact/hooks';
-import { get, may, Problem, post, wordsOf } from '../api/client';
-import { reached, useFeed } from '../api/shared';
+import { ApiError, errorMessage, get, may, post } from '../api/client';
+import { feedPosition, useFeed } from '../api/shared-feed';
 import type { Page, Schedule } from '../api/types';
-import { standing } from '../model/words';
-import { Dialog, FormEnd } from '../parts/dialog';
-import { Empty, Trouble, useLoad, useThrottled, Waiting } from '../parts/load';
-import { Said } from '../parts/said';
-import { Signal } from '../parts/signal';
-import { When } from '../parts/time';
+import { statusLabel } from '../model/labels';
+import { Dialog, FormFooter } from '../parts/dialog';
+import { EmptyState, ErrorState, Skeleton, useLoad, useThrottled } from '../parts/load';
+import { StatusIcon } from '../parts/status-icon';
+import { Timestamp } from '../parts/time';
+import { UntrustedText } from '../parts/untrusted-text';
 import { useLocation, withQuery } from '../router';
 
 const REFRESH_MS = 1000;
-/** The most that a server lists at once. */
+/** The server's maximum page size. */
 const COUNT_MAX = 500;
 
 export function Schedules() {
@@ -20,17 +20,17 @@ export function Schedules() {
   const [chosen, choose] = useState<Schedule>();
   const { value, error, isLoading, reload } = useLoad(`schedules ${isAll}`, async (signal) => {
     try {
-      const query = { includeDisabled: isAll || null, limit: COUNT_MAX, atLeast: reached() };
+      const query = { includeDisabled: isAll || null, limit: COUNT_MAX, atLeast: feedPosition() };
       return await get<Page<Schedule>>('/v1/schedule.list', query, signal);
     } catch (error) {
       // Older servers have no schedules.
-      if (!(error instanceof Problem) || ![404, 405].includes(error.status)) throw error;
+      if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;
       return { items: [], total: 0 };
     }
   });
   const soon = useThrottled(reload, REFRESH_MS);
   useFeed({
-    take: (events) =>
+    onEvents: (events) =>
       events.some(({ type }) => /\.(schedule\.|intent\.received|execution\.(completed|failed))/.test(type)) &&
       soon(),
     restart: (position) => value && value.position !== position && soon(),
@@ -40,42 +40,42 @@ export function Schedules() {
     <>
       <div class="page-head">
         <h1>Schedules</h1>
-        <nav class="choice" aria-label="Which">
+        <nav class="choice" aria-label="Filter by status">
           <a href={withQuery(url, { all: null })} aria-current={isAll ? undefined : 'true'}>
-            In use
+            Enabled
           </a>
           <a href={withQuery(url, { all: '1' })} aria-current={isAll ? 'true' : undefined}>
             All
           </a>
         </nav>
       </div>
-      {error !== undefined && !isLoading && <Trouble error={error} retry={reload} />}
-      {!value && isLoading && <Waiting rows={3} />}
+      {error !== undefined && !isLoading && <ErrorState error={error} retry={reload} />}
+      {!value && isLoading && <Skeleton rows={3} />}
       {value && items.length === 0 && (
-        <Empty title="Nothing is scheduled">
-          <code>controlplane schedule create</code> has something asked for at set times.
-        </Empty>
+        <EmptyState title="No schedules">
+          Use <code>controlplane schedule create</code> to submit an intent on a schedule.
+        </EmptyState>
       )}
       <ul class="incidents schedules">
         {items.map((schedule) => (
           <Row key={schedule.scheduleId} schedule={schedule} choose={choose} />
         ))}
       </ul>
-      {chosen && <Disable schedule={chosen} close={() => choose(undefined)} again={reload} />}
+      {chosen && <Disable schedule={chosen} close={() => choose(undefined)} refresh={reload} />}
     </>
   );
 }
 
 function Row({ schedule, choose }: { schedule: Schedule; choose: (schedule: Schedule) => void }) {
   const { scheduleId, next, lastRun, disabledAt } = schedule;
-  const last = lastRun && standing(lastRun);
+  const last = lastRun && statusLabel(lastRun);
   return (
     <li class={disabledAt ? 'over' : undefined} data-row tabIndex={-1}>
-      <Signal tone={last?.tone ?? 'idle'} size={20} />
+      <StatusIcon tone={last?.tone ?? 'idle'} size={20} />
       <div>
         <h2>{scheduleId}</h2>
         <p>
-          <Said text={schedule.text} length={200} />
+          <UntrustedText text={schedule.text} length={200} />
         </p>
         <p class="facts">
           <span>
@@ -83,35 +83,35 @@ function Row({ schedule, choose }: { schedule: Schedule; choose: (schedule: Sche
           </span>
           {next[0] && (
             <span>
-              next <When at={next[0]} />
+              next run <Timestamp at={next[0]} />
               {next[1] && (
                 <>
-                  , then <When at={next[1]} />
+                  , then <Timestamp at={next[1]} />
                 </>
               )}
             </span>
           )}
           {lastRun && last && (
             <span>
-              last{' '}
+              last run{' '}
               <a href={`/executions/${lastRun.executionId}`}>
-                <When at={lastRun.at} />
+                <Timestamp at={lastRun.at} />
               </a>
-              : {last.word.toLowerCase()}
+              : {last.label.toLowerCase()}
             </span>
           )}
           <span>
-            of <b>{schedule.owner}</b>
+            owned by <b>{schedule.owner}</b>
           </span>
           {may('execution.read') && (
-            <a href={`/executions?schedule=${encodeURIComponent(scheduleId)}`}>all its runs</a>
+            <a href={`/executions?schedule=${encodeURIComponent(scheduleId)}`}>View all runs</a>
           )}
           {disabledAt && (
             <span>
-              disabled by <b>{schedule.disabledBy}</b>, <When at={disabledAt} />
+              disabled by <b>{schedule.disabledBy}</b>, <Timestamp at={disabledAt} />
               {schedule.disabledBecause && (
                 <>
-                  : <Said text={schedule.disabledBecause} length={200} />
+                  : <UntrustedText text={schedule.disabledBecause} length={200} />
                 </>
               )}
             </span>
@@ -120,16 +120,24 @@ function Row({ schedule, choose }: { schedule: Schedule; choose: (schedule: Sche
       </div>
       {!disabledAt && may('schedule.disable') && (
         <button type="button" onClick={() => choose(schedule)}>
-          Disable…
+          Disable schedule…
         </button>
       )}
     </li>
   );
 }
 
-function Disable({ schedule, close, again }: { schedule: Schedule; close: () => void; again: () => void }) {
+function Disable({
+  schedule,
+  close,
+  refresh,
+}: {
+  schedule: Schedule;
+  close: () => void;
+  refresh: () => void;
+}) {
   const [reason, setReason] = useState('');
-  const [trouble, setTrouble] = useState('');
+  const [failure, setFailure] = useState('');
   const [isBusy, setBusy] = useState(false);
   const send = async (event: Event) => {
     event.preventDefault();
@@ -137,24 +145,24 @@ function Disable({ schedule, close, again }: { schedule: Schedule; close: () => 
     try {
       const because = reason.trim() ? { reason: reason.trim() } : {};
       await post('/v1/schedule.disable', { scheduleId: schedule.scheduleId, ...because });
-      again();
+      refresh();
       close();
     } catch (error) {
-      setTrouble(wordsOf(error));
+      setFailure(errorMessage(error));
       setBusy(false);
     }
   };
   return (
     <Dialog title={`Disable ${schedule.scheduleId}?`} close={close}>
       <form onSubmit={send}>
-        <p>Nothing more is asked for. A run that is under way goes on.</p>
+        <p>The schedule stops submitting intents. A run that is in progress continues.</p>
         <label class="field">
-          Why, for the record
+          Reason (optional)
           <input value={reason} maxLength={1000} onInput={(event) => setReason(event.currentTarget.value)} />
         </label>
-        <FormEnd close={close} trouble={trouble} isOff={isBusy}>
-          Disable it
-        </FormEnd>
+        <FormFooter close={close} failure={failure} isDisabled={isBusy}>
+          Disable schedule
+        </FormFooter>
       </form>
     </Dialog>
   );

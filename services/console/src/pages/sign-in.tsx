@@ -1,26 +1,26 @@
 import { useEffect, useState } from 'preact/hooks';
-import { get, me, Problem, request, wordsOf } from '../api/client';
+import { ApiError, errorMessage, get, me, request } from '../api/client';
 import type { Me } from '../api/types';
-import { Mark } from '../parts/shell';
+import { Logo } from '../parts/shell';
 import { go, useLocation } from '../router';
 
-/** Only pages of this console may follow a sign-in. */
+/** Restricts the redirect after sign-in to pages of this console. */
 function nextPage(url: URL): string {
   const next = url.searchParams.get('next') ?? '/';
   return /^\/(?![/\\])/.test(next) ? next : '/';
 }
 
-/** Reasons why a sign-in at a provider did not succeed. The address has a key, so no text of others gets on the page. */
-const TROUBLES: Record<string, string> = {
-  stale: 'This sign-in was begun elsewhere, or too long ago. Begin again.',
+/** Errors for a failed identity provider sign-in. The URL carries only a key, so it cannot inject text. */
+const SIGN_IN_ERRORS: Record<string, string> = {
+  stale: 'This sign-in has expired or was started elsewhere. Sign in again.',
   declined: 'The identity provider did not sign you in.',
-  unavailable: 'Your organisation cannot be asked who you are now. Try again, or tell an operator.',
+  unavailable: 'Your identity provider is unavailable. Try again, or contact an operator.',
   refused:
-    'Your organisation knows you, but you may not use this control plane. An operator can change that.',
+    'Your identity was verified, but you do not have access to this control plane. Contact an operator for access.',
 };
 
-/** The ways to sign in here. */
-interface Ways {
+/** The available sign-in methods. */
+interface SignInOptions {
   methods: string[];
   /** The names of identity providers. */
   providers?: string[];
@@ -31,20 +31,20 @@ interface Ways {
 export function SignIn() {
   const url = useLocation();
   const [token, setToken] = useState('');
-  const [trouble, setTrouble] = useState(TROUBLES[url.searchParams.get('trouble') ?? ''] ?? '');
+  const [errorText, setErrorText] = useState(SIGN_IN_ERRORS[url.searchParams.get('trouble') ?? ''] ?? '');
   const [isBusy, setBusy] = useState(false);
-  const [ways, setWays] = useState<Ways>();
+  const [options, setOptions] = useState<SignInOptions>();
 
   const signIn = async (credential: { token: string } | { code: string }) => {
     setBusy(true);
-    setTrouble('');
+    setErrorText('');
     try {
       await request('POST', '/session', credential);
       me.set(await get<Me>('/v1/me'));
       go(nextPage(url), 'replace');
     } catch (error) {
-      const isUnknown = error instanceof Problem && error.status === 401 && 'token' in credential;
-      setTrouble(isUnknown ? 'This token is not known, or no longer valid.' : wordsOf(error));
+      const isUnknown = error instanceof ApiError && error.status === 401 && 'token' in credential;
+      setErrorText(isUnknown ? 'This token is invalid or has expired.' : errorMessage(error));
       setBusy(false);
     }
   };
@@ -52,20 +52,21 @@ export function SignIn() {
   useEffect(() => {
     const redeem = () => {
       const code = new URLSearchParams(location.hash.slice(1)).get('code');
-      // The code works once, and must not stay in the history of the browser.
+      // The code is single-use, and must not remain in the browser history.
       if (location.hash) history.replaceState(null, '', location.pathname + location.search);
       if (code) signIn({ code });
     };
     redeem();
-    // A link that is opened while this page is there does not load it again.
+    // Opening a sign-in link while this page is open does not reload it.
     window.addEventListener('hashchange', redeem);
-    get<Ways>('/session').then(setWays, () => setWays({ methods: ['token'] }));
+    get<SignInOptions>('/session').then(setOptions, () => setOptions({ methods: ['token'] }));
     return () => window.removeEventListener('hashchange', redeem);
   }, []);
 
   const next = encodeURIComponent(nextPage(url));
-  const providers = ways?.providers ?? [];
-  const isFromProvider = trouble !== TROUBLES.stale && Object.values(TROUBLES).includes(trouble);
+  const providers = options?.providers ?? [];
+  const isFromProvider =
+    errorText !== SIGN_IN_ERRORS.stale && Object.values(SIGN_IN_ERRORS).includes(errorText);
   const form = (
     <>
       <form
@@ -82,14 +83,14 @@ export function SignIn() {
           spellcheck={false}
           value={token}
           onInput={(event) => setToken(event.currentTarget.value)}
-          aria-describedby={trouble ? 'trouble' : undefined}
+          aria-describedby={errorText ? 'sign-in-error' : undefined}
         />
         <button type="submit" class="main" disabled={isBusy || !token.trim()}>
           {isBusy ? 'Signing in…' : 'Sign in'}
         </button>
       </form>
       <p class="quiet">
-        <code>controlplane up</code> prints a link that signs you in.
+        <code>controlplane up</code> prints a sign-in link.
       </p>
     </>
   );
@@ -97,25 +98,25 @@ export function SignIn() {
     <main class="sign-in">
       <section>
         <h1>
-          <Mark /> Control Plane
+          <Logo /> Control Plane
         </h1>
-        <p class="lead">What agents mean to do, who allowed it, and what came of it.</p>
+        <p class="lead">See what your agents plan to do, who approved it, and what happened.</p>
         {providers.map((name) => (
           <a
             key={name}
             class="button main"
             href={`/session/oidc?provider=${encodeURIComponent(name)}&next=${next}`}
           >
-            {providers.length === 1 ? 'Sign in with your organisation' : `Sign in with ${name}`}
+            {providers.length === 1 ? 'Sign in with your organization' : `Sign in with ${name}`}
           </a>
         ))}
-        {trouble && (
-          <p id="trouble" role="alert">
-            {trouble}
-            {isFromProvider && ways?.failure && ` Details: ${ways.failure}`}
+        {errorText && (
+          <p id="sign-in-error" role="alert">
+            {errorText}
+            {isFromProvider && options?.failure && ` Details: ${options.failure}`}
           </p>
         )}
-        {ways && providers.length === 0 && form}
+        {options && providers.length === 0 && form}
         {providers.length > 0 && (
           <details>
             <summary>Use an access token</summary>
@@ -123,19 +124,19 @@ export function SignIn() {
           </details>
         )}
       </section>
-      <Yard />
+      <Illustration />
     </main>
   );
 }
 
-/** A drawing of tracks, with one signal where a person decides. */
-function Yard() {
+/** An illustration of railway tracks, with one signal that represents an approval. */
+function Illustration() {
   return (
-    <svg class="yard" viewBox="0 0 600 800" preserveAspectRatio="xMidYMid slice" aria-hidden="true">
-      <g class="yard-far">
+    <svg class="illustration" viewBox="0 0 600 800" preserveAspectRatio="xMidYMid slice" aria-hidden="true">
+      <g class="illustration-far">
         <path d="M420 0V180C420 250 520 250 520 320V800M60 0V260C60 330 180 330 180 400V800M520 430C520 500 420 500 420 570V800" />
       </g>
-      <g class="yard-near">
+      <g class="illustration-near">
         <path d="M300 0V800M300 60C300 130 180 130 180 200V330C180 400 300 400 300 470M300 60C300 130 420 130 420 200V330C420 400 300 400 300 470" />
         {[
           [300, 45],
@@ -147,9 +148,9 @@ function Yard() {
           <circle key={`${x}-${y}`} cx={x} cy={y} r="13" />
         ))}
       </g>
-      <circle class="yard-signal" cx="300" cy="478" r="34" />
+      <circle class="illustration-signal" cx="300" cy="478" r="34" />
       <path
-        class="yard-person"
+        class="illustration-person"
         d="M300 457a9 9 0 1 1 0 18a9 9 0 1 1 0-18zM283 496c0-11 7-16 17-16s17 5 17 16z"
       />
     </svg>

@@ -1,23 +1,23 @@
 import { useMemo } from 'preact/hooks';
 import { get } from '../api/client';
-import { type Json, type Members, printJson } from '../api/json';
+import { type Json, type JsonObject, printJson } from '../api/json';
 import type { ActionSummary, Page, SkillSummary } from '../api/types';
-import { Empty, Trouble, useLoad, Waiting } from '../parts/load';
-import { Said } from '../parts/said';
-import { Risk } from '../parts/signal';
-import { When } from '../parts/time';
+import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
+import { Risk } from '../parts/status-icon';
+import { Timestamp } from '../parts/time';
+import { UntrustedText } from '../parts/untrusted-text';
 import { Raw } from '../parts/value';
 import { setQuery, useLocation, withQuery } from '../router';
 
 const EFFECTS: Record<ActionSummary['effect'], string> = {
-  read: 'reads',
-  write: 'writes',
-  external: 'reaches outside',
+  read: 'read-only',
+  write: 'writes data',
+  external: 'external effect',
   money: 'moves money',
-  irreversible: 'cannot be undone',
+  irreversible: 'irreversible',
 };
 
-/** Everything there is: a catalogue is small, and search needs all of it. */
+/** Fetches every page. The catalog is small, and search needs all of it. */
 async function all<T>(
   path: string,
   query: Record<string, boolean | null>,
@@ -35,7 +35,7 @@ async function all<T>(
 
 export function Skills() {
   const url = useLocation();
-  const words = url.searchParams.get('text') ?? '';
+  const search = url.searchParams.get('text') ?? '';
   const { value, error, isLoading, reload } = useLoad('skills', async (signal) => {
     const [skills, actions] = await Promise.all([
       all<SkillSummary>('/v1/skills', { includeDisabled: true }, signal),
@@ -45,17 +45,17 @@ export function Skills() {
   });
   const shown = useMemo(() => {
     const { skills = [], actions = [] } = value ?? {};
-    const wanted = words.toLowerCase();
+    const wanted = search.toLowerCase();
     const keys = [...new Set([...skills, ...actions].map((one) => one.skillKey))].sort();
     return keys.flatMap((key) => {
       const own = actions.filter((action) => action.skillKey === key);
-      const fitting = own.filter(({ uses, description, labels }) =>
+      const matching = own.filter(({ uses, description, labels }) =>
         `${uses} ${description} ${labels.join(' ')}`.toLowerCase().includes(wanted),
       );
-      if (fitting.length === 0 && !key.includes(wanted)) return [];
-      return [{ key, versions: skills.filter((skill) => skill.skillKey === key), actions: fitting }];
+      if (matching.length === 0 && !key.includes(wanted)) return [];
+      return [{ key, versions: skills.filter((skill) => skill.skillKey === key), actions: matching }];
     });
-  }, [value, words]);
+  }, [value, search]);
   const chosen = url.searchParams.get('action');
   return (
     <>
@@ -66,21 +66,21 @@ export function Skills() {
             type="search"
             placeholder="Search actions"
             aria-label="Search actions"
-            value={words}
+            value={search}
             onInput={(event) => setQuery({ text: event.currentTarget.value })}
           />
         </search>
       </div>
-      {error !== undefined && <Trouble error={error} retry={reload} />}
-      {!value && isLoading && <Waiting />}
+      {error !== undefined && <ErrorState error={error} retry={reload} />}
+      {!value && isLoading && <Skeleton />}
       {value && shown.length === 0 && (
-        <Empty title={words ? 'No action fits' : 'No skill is installed'}>
-          {!words && (
+        <EmptyState title={search ? 'No matching actions' : 'No skills installed'}>
+          {!search && (
             <>
-              An administrator installs them with <code>controlplane skill install</code>.
+              An administrator can install skills with <code>controlplane skill install</code>.
             </>
           )}
-        </Empty>
+        </EmptyState>
       )}
       {shown.map(({ key, versions, actions }) => (
         <section key={key} class="skill">
@@ -105,13 +105,15 @@ export function Skills() {
                   aria-expanded={chosen === action.uses}
                 >
                   <b>{action.action}</b>
-                  <span class="action-about">{action.description && <Said text={action.description} />}</span>
+                  <span class="action-about">
+                    {action.description && <UntrustedText text={action.description} />}
+                  </span>
                   <span class={`effect effect-${action.effect}`}>
                     {EFFECTS[action.effect] ?? action.effect}
                   </span>
                   <Risk tier={action.risk} isShort />
                   <span class={action.isServed === false ? 'served served-not' : 'served'}>
-                    {action.isServed === true && 'served'}
+                    {action.isServed === true && 'available'}
                     {action.isServed === false && 'no worker'}
                   </span>
                 </a>
@@ -137,39 +139,39 @@ function Publisher({ skill }: { skill: SkillSummary | undefined }) {
       {skill.publisher && (
         <>
           by <b>{skill.publisher}</b>
-          {skill.verified && ', signature checked'}
+          {skill.verified && ', signature verified'}
         </>
       )}
       {skill.installedAt && (
         <>
-          , since <When at={skill.installedAt} />
+          , installed <Timestamp at={skill.installedAt} />
         </>
       )}
     </p>
   );
 }
 
-/** A JSON Schema as a table of its members. What the table does not say stands in the text below it. */
+/** Displays a JSON Schema as a table of its fields, with the full schema below. */
 function Schema({ title, schema }: { title: string; schema: Json }) {
-  const { properties, required } = (schema ?? {}) as Members;
-  const names = Object.entries((properties ?? {}) as Members);
+  const { properties, required } = (schema ?? {}) as JsonObject;
+  const names = Object.entries((properties ?? {}) as JsonObject);
   return (
     <section>
       <h3>{title}</h3>
       {names.length > 0 ? (
         <dl class="schema">
-          {names.map(([name, member]) => (
+          {names.map(([name, field]) => (
             <div key={name}>
               <dt>
                 {name}
                 {!(required as Json[] | undefined)?.includes(name) && <small> optional</small>}
               </dt>
-              <dd>{kindOf(member as Members)}</dd>
+              <dd>{kindOf(field as JsonObject)}</dd>
             </div>
           ))}
         </dl>
       ) : (
-        <p class="quiet">No members are named.</p>
+        <p class="quiet">The schema defines no fields.</p>
       )}
       <details>
         <summary>JSON Schema</summary>
@@ -179,12 +181,12 @@ function Schema({ title, schema }: { title: string; schema: Json }) {
   );
 }
 
-function kindOf(member: Members): string {
-  const { type, description, $ref, items, ...rest } = member;
+function kindOf(field: JsonObject): string {
+  const { type, description, $ref, items, ...rest } = field;
   const kind = Array.isArray(type) ? type.join(' or ') : String(type ?? $ref ?? 'any');
   const rules = Object.entries(rest)
     .filter(([name]) => !['properties', 'required', 'additionalProperties', 'title'].includes(name))
     .map(([name, value]) => `${name} ${printJson(value).replace(/\s+/g, ' ')}`);
-  const of = (items as Members | undefined)?.type;
+  const of = (items as JsonObject | undefined)?.type;
   return [of ? `${kind} of ${String(of)}` : kind, ...rules, description].filter(Boolean).join(', ');
 }

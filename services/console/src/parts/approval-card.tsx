@@ -1,35 +1,35 @@
 import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 import { canComment, permissions, stepLink } from '../model/approval';
+import { actionName, describeApprovers } from '../model/labels';
 import { age } from '../model/time';
-import type { Fate } from '../model/votes';
-import { actionName, voters } from '../model/words';
+import type { ApprovalOutcome } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
 import { CommentForm } from './comments';
 import { Decision } from './decision';
 import { Deputies } from './deputies';
-import { Risk, Signal } from './signal';
+import { Risk, StatusIcon } from './status-icon';
 import { useNow } from './time';
 
 interface Props {
   item: ApprovalSummary;
-  fate: Fate | undefined;
-  setFate: (id: string, fate: Fate) => void;
+  outcome: ApprovalOutcome | undefined;
+  onOutcome: (id: string, outcome: ApprovalOutcome) => void;
   isSelected: boolean;
   toggle: (id: string) => void;
-  again: () => void;
+  refresh: () => void;
 }
 
 /** One pending approval in the approvals list. */
-export function ApprovalCard({ item, fate, setFate, isSelected, toggle, again }: Props) {
+export function ApprovalCard({ item, outcome, onOutcome, isSelected, toggle, refresh }: Props) {
   const { approval, executionId, stepId } = item;
   const id = approval.blockId;
   const { canApprove } = permissions(item, me.value);
   const title = `title-${id}`;
   return (
-    <article class={fate ? 'request over' : 'request'} aria-labelledby={title} data-row>
+    <article class={outcome ? 'request over' : 'request'} aria-labelledby={title} data-row>
       <header>
-        {canApprove && !fate && (
+        {canApprove && !outcome && (
           <input
             type="checkbox"
             data-key="x"
@@ -38,7 +38,7 @@ export function ApprovalCard({ item, fate, setFate, isSelected, toggle, again }:
             onChange={() => toggle(id)}
           />
         )}
-        <Signal tone={fate ? 'idle' : 'person'} size={20} />
+        <StatusIcon tone={outcome ? 'idle' : 'person'} size={20} />
         <h2 id={title} tabIndex={-1}>
           <a href={stepLink(executionId, stepId)}>
             <bdi>{stepId}</bdi>
@@ -48,49 +48,51 @@ export function ApprovalCard({ item, fate, setFate, isSelected, toggle, again }:
         <Risk tier={item.riskTier} />
       </header>
       <ApprovalDetails item={item}>
-        {!fate && canComment(me.value) && <CommentForm id={executionId} again={again} />}
+        {!outcome && canComment(me.value) && <CommentForm id={executionId} refresh={refresh} />}
       </ApprovalDetails>
       <footer>
-        {fate ? (
-          <Told fate={fate} executionId={executionId} />
+        {outcome ? (
+          <OutcomeNotice outcome={outcome} executionId={executionId} />
         ) : (
           <>
-            <Decision item={item} setFate={setFate} again={again} />
+            <Decision item={item} onOutcome={onOutcome} refresh={refresh} />
             {!canApprove && (
               <p class="quiet">
-                Waits for {voters(approval.eligible, approval.quorum)}.<Deputies of={approval} />
+                Waiting for {describeApprovers(approval.eligible, approval.quorum)}.<Deputies of={approval} />
               </p>
             )}
           </>
         )}
-        {!fate && <Left until={Date.parse(approval.expiresAt)} from={Date.parse(item.openedAt)} />}
+        {!outcome && <TimeLeft until={Date.parse(approval.expiresAt)} from={Date.parse(item.openedAt)} />}
       </footer>
     </article>
   );
 }
 
-function Left({ until, from }: { until: number; from: number }) {
+function TimeLeft({ until, from }: { until: number; from: number }) {
   const now = useNow();
   const left = until - now;
   return (
     <p class={left < (until - from) / 8 ? 'left soon' : 'left'}>
       <progress max={until - from} value={Math.max(0, left)} aria-label="Time left to vote" />
-      {left > 0 ? `${age(left)} left` : 'The time is over'}
+      {left > 0 ? `${age(left)} left` : 'Expired'}
     </p>
   );
 }
 
-function Told({ fate, executionId }: { fate: Fate; executionId: string }) {
-  const words =
-    fate.kind === 'counted'
-      ? fate.choice === 'approve'
-        ? 'You approved this.'
-        : 'You rejected this.'
-      : fate.words;
+function OutcomeNotice({ outcome, executionId }: { outcome: ApprovalOutcome; executionId: string }) {
+  const message =
+    outcome.kind === 'counted'
+      ? outcome.choice === 'approve'
+        ? 'You approved this step.'
+        : 'You rejected this step.'
+      : outcome.message;
   return (
-    <p class="told" role="status">
-      <Signal tone={fate.kind === 'counted' ? (fate.choice === 'approve' ? 'done' : 'refused') : 'held'} />
-      {words} <a href={`/executions/${executionId}`}>See what happens</a>
+    <p class="vote-outcome" role="status">
+      <StatusIcon
+        tone={outcome.kind === 'counted' ? (outcome.choice === 'approve' ? 'done' : 'refused') : 'held'}
+      />
+      {message} <a href={`/executions/${executionId}`}>View execution</a>
     </p>
   );
 }

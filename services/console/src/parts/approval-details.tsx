@@ -5,8 +5,8 @@ import { Changes, EarlierEffects, SimilarRequests } from './approval-warnings';
 import { CommentList } from './comments';
 import { Disconnected } from './disconnected';
 import { Inputs } from './inputs';
-import { Reasons, Said } from './said';
-import { Age, When } from './time';
+import { Age, Timestamp } from './time';
+import { Reasons, UntrustedText } from './untrusted-text';
 
 interface Props {
   item: ApprovalSummary;
@@ -41,7 +41,7 @@ export function ApprovalDetails({ item, children }: Props) {
             <>
               <h3>Request</h3>
               <blockquote>
-                <Said text={item.text} length={400} />
+                <UntrustedText text={item.text} length={400} />
               </blockquote>
             </>
           )}
@@ -52,7 +52,7 @@ export function ApprovalDetails({ item, children }: Props) {
               </span>
             )}
             <span>
-              <When at={item.openedAt} />, <Age at={item.openedAt} /> ago
+              <Timestamp at={item.openedAt} />, <Age at={item.openedAt} /> ago
             </span>
             {approval.quorum > 1 && (
               <span>

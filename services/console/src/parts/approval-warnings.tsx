@@ -1,8 +1,8 @@
 /** The parts of `ApprovalDetails` that warn about changed inputs and repeated effects. */
-import type { AlikeStep, ApprovalSummary, EarlierEffect, FieldChange } from '../api/types';
+import type { ApprovalSummary, EarlierEffect, FieldChange, SimilarStep } from '../api/types';
 import { changeVerb, effectText, stepLink } from '../model/approval';
-import { Said } from './said';
-import { Age, When } from './time';
+import { Age, Timestamp } from './time';
+import { UntrustedText } from './untrusted-text';
 import { Value } from './value';
 
 export function Changes({ item }: { item: ApprovalSummary }) {
@@ -18,10 +18,10 @@ export function Changes({ item }: { item: ApprovalSummary }) {
               <a href={stepLink(item.executionId, stepId)}>
                 <bdi>{stepId}</bdi>
               </a>{' '}
-              at <When at={at} />
+              at <Timestamp at={at} />
               {reason && (
                 <>
-                  : <Said text={reason} length={400} />
+                  : <UntrustedText text={reason} length={400} />
                 </>
               )}
             </p>
@@ -48,7 +48,7 @@ function Fields({ fields }: { fields: FieldChange[] }) {
         {fields.map(({ path, before, after }) => (
           <tr key={path}>
             <th scope="row">
-              <Said text={path || '/'} length={120} />
+              <UntrustedText text={path || '/'} length={120} />
             </th>
             <td>{before === undefined ? <i>not set</i> : <Value value={before} />}</td>
             <td>{after === undefined ? <i>removed</i> : <Value value={after} />}</td>
@@ -67,7 +67,7 @@ export function EarlierEffects({ effects }: { effects: EarlierEffect[] }) {
       <ul>
         {effects.map((effect) => (
           <li key={`${effect.at} ${effect.status}`}>
-            {effectText(effect)} at <When at={effect.at} />.
+            {effectText(effect)} at <Timestamp at={effect.at} />.
           </li>
         ))}
       </ul>
@@ -75,7 +75,7 @@ export function EarlierEffects({ effects }: { effects: EarlierEffect[] }) {
   );
 }
 
-const SIMILAR: Record<AlikeStep['status'], string> = {
+const SIMILAR: Record<SimilarStep['status'], string> = {
   waiting: 'Approval requested',
   started: 'Started',
   completed: 'Completed',
@@ -83,7 +83,7 @@ const SIMILAR: Record<AlikeStep['status'], string> = {
 };
 
 /** Other steps with the same action and inputs, which may be duplicates. */
-export function SimilarRequests({ steps }: { steps: AlikeStep[] }) {
+export function SimilarRequests({ steps }: { steps: SimilarStep[] }) {
   if (steps.length === 0) return null;
   return (
     <div class="caution">

@@ -1,57 +1,58 @@
 import { useState } from 'preact/hooks';
 import type { ApprovalSummary } from '../api/types';
+import { actionName } from '../model/labels';
 import { totals } from '../model/totals';
-import { type Choice, type Fate, type Outcome, vote } from '../model/votes';
-import { actionName } from '../model/words';
+import { type ApprovalOutcome, type Choice, type Outcome, vote } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
 import { Dialog } from './dialog';
-import { Line } from './said';
-import { Risk } from './signal';
+import { Risk } from './status-icon';
+import { Line } from './untrusted-text';
 
 interface Props {
   choice: Choice;
   items: ApprovalSummary[];
-  setFate: (id: string, fate: Fate) => void;
+  onOutcome: (id: string, outcome: ApprovalOutcome) => void;
   close: () => void;
 }
 
 /** Casts the same vote on several approvals, after displaying the details of each. */
-export function BulkVote({ choice, items, setFate, close }: Props) {
-  // The list stays as it was when the dialog opened.
-  const [asked] = useState(items);
+export function BulkVote({ choice, items, onOutcome, close }: Props) {
+  // The list is fixed when the dialog opens.
+  const [snapshot] = useState(items);
   // The details stay current, so that a new comment appears before the vote.
   const latest = new Map(items.map((item) => [item.approval.blockId, item]));
   const [note, setNote] = useState('');
   const [outcomes, setOutcomes] = useState<Outcome[]>();
   const isApproval = choice === 'approve';
-  const word = isApproval ? 'Approve' : 'Reject';
+  const verb = isApproval ? 'Approve' : 'Reject';
+  const stepCount = snapshot.length === 1 ? '1 step' : `${snapshot.length} steps`;
   const run = async (event: Event) => {
     event.preventDefault();
     if (outcomes) return;
-    const told: Outcome[] = [];
+    const results: Outcome[] = [];
     setOutcomes([]);
-    for (const item of asked) {
+    for (const item of snapshot) {
       const outcome = await vote(item, choice, note);
-      told.push(outcome);
-      if (outcome.kind !== 'refused') setFate(item.approval.blockId, outcome);
-      setOutcomes([...told]);
+      results.push(outcome);
+      if (outcome.kind !== 'refused') onOutcome(item.approval.blockId, outcome);
+      setOutcomes([...results]);
     }
   };
-  const amounts = asked.flatMap((item) => item.amountText ?? []);
+  const amounts = snapshot.flatMap((item) => item.amountText ?? []);
   const sums = totals(amounts);
   const counted = outcomes?.filter(({ kind }) => kind === 'counted').length ?? 0;
-  const isOver = outcomes?.length === asked.length;
+  const isFinished = outcomes?.length === snapshot.length;
   return (
     <Dialog
-      title={isOver ? `${counted} of ${asked.length} votes counted` : `${word} ${asked.length}?`}
+      title={isFinished ? `${counted} of ${snapshot.length} votes recorded` : `${verb} ${stepCount}?`}
       close={close}
     >
       <form onSubmit={run}>
-        {asked.length > 1 && sums.length > 0 && (
+        {snapshot.length > 1 && sums.length > 0 && (
           <p>
             Total: <b>{sums.join(' + ')}</b>
-            {amounts.length < asked.length &&
-              ` (no amount is known for ${asked.length - amounts.length} of the requests)`}
+            {amounts.length < snapshot.length &&
+              ` (no amount is known for ${snapshot.length - amounts.length} of the requests)`}
           </p>
         )}
         {!isApproval && !outcomes && (
@@ -60,7 +61,7 @@ export function BulkVote({ choice, items, setFate, close }: Props) {
           </p>
         )}
         <ul class="several" tabIndex={0} aria-label="Requests">
-          {asked.map((item, index) => {
+          {snapshot.map((item, index) => {
             const outcome = outcomes?.[index];
             return (
               <li key={item.approval.blockId}>
@@ -70,7 +71,7 @@ export function BulkVote({ choice, items, setFate, close }: Props) {
                   </b>
                   <code>{actionName(item.uses ?? '', item.action ?? '')}</code>
                   <Risk tier={item.riskTier} />
-                  {outcome && <em>{outcome.kind === 'counted' ? 'Counted' : outcome.words}</em>}
+                  {outcome && <em>{outcome.kind === 'counted' ? 'Recorded' : outcome.message}</em>}
                 </header>
                 {outcomes ? (
                   <p>
@@ -84,10 +85,10 @@ export function BulkVote({ choice, items, setFate, close }: Props) {
           })}
         </ul>
         {outcomes ? (
-          <progress max={asked.length} value={outcomes.length} aria-label="Progress" />
+          <progress max={snapshot.length} value={outcomes.length} aria-label="Progress" />
         ) : (
           <label class="field">
-            {isApproval ? 'A note for all of them, if you like' : 'Why not?'}
+            {isApproval ? 'Note for all selected steps (optional)' : 'Reason for rejection'}
             <input
               value={note}
               maxLength={1000}
@@ -98,11 +99,11 @@ export function BulkVote({ choice, items, setFate, close }: Props) {
         )}
         <div class="actions">
           <button type="button" onClick={close}>
-            {isOver ? 'Done' : 'Back'}
+            {isFinished ? 'Done' : 'Back'}
           </button>
           {!outcomes && (
             <button type="submit" class={choice}>
-              {word} {asked.length}
+              {verb} {stepCount}
             </button>
           )}
         </div>

@@ -2,59 +2,65 @@ import { useRef, useState } from 'preact/hooks';
 import { get } from '../api/client';
 import type { ExecutionSummary, Page } from '../api/types';
 import {
-  type Deed,
-  doMany,
+  appliesTo,
+  type BulkAction,
+  batchesOf,
   type Filter,
-  fits,
-  narrowed,
+  narrowFilter,
   type Progress,
-  partsOf,
-  type Refusal,
-} from '../model/many';
-import { sentenceCase } from '../model/words';
+  type Rejection,
+  runBulkAction,
+} from '../model/bulk-actions';
+import { sentenceCase } from '../model/labels';
 import { Dialog } from './dialog';
 import { useLoad } from './load';
-import { Line, Message } from './said';
+import { Line, Message } from './untrusted-text';
 
-const WORDS: Record<Deed, { title: string; doing: string; done: string; what: string }> = {
+const LABELS: Record<BulkAction, { title: string; doing: string; done: string; description: string }> = {
   cancel: {
     title: 'Cancel',
-    doing: 'Cancelling',
-    done: 'cancelled',
-    what: 'Nothing new starts. Steps that are under way still end.',
+    doing: 'Canceling',
+    done: 'canceled',
+    description: 'No new steps start. Running steps are allowed to finish.',
   },
   pause: {
     title: 'Pause',
     doing: 'Pausing',
     done: 'paused',
-    what: 'No step begins until somebody resumes it. Votes still count.',
+    description: 'No steps start until the execution is resumed. Votes are still accepted.',
   },
-  resume: { title: 'Resume', doing: 'Resuming', done: 'resumed', what: 'Paused executions go on.' },
+  resume: {
+    title: 'Resume',
+    doing: 'Resuming',
+    done: 'resumed',
+    description: 'Paused executions continue where they left off.',
+  },
   retry: {
     title: 'Retry',
     doing: 'Retrying',
     done: 'retried',
-    what: 'Each resumes at the failed step, and completed steps are not repeated. If a plan cannot resume, its unfinished compensations are retried.',
+    description:
+      'Each resumes at the failed step, and completed steps are not repeated. If a plan cannot resume, its unfinished compensations are retried.',
   },
 };
 
 interface Props {
-  deed: Deed;
-  /** The executions that were selected, or the filter that all of them fit. */
+  action: BulkAction;
+  /** The selected executions, or a filter that selects them. */
   of: ExecutionSummary[] | Filter;
   close: () => void;
 }
 
 const executions = (count: number) =>
-  count === 1 ? 'one execution' : `${count.toLocaleString('en')} executions`;
+  count === 1 ? '1 execution' : `${count.toLocaleString('en')} executions`;
 
-export function Bulk({ deed, of, close }: Props) {
+export function Bulk({ action, of, close }: Props) {
   const [reason, setReason] = useState('');
   const [progress, setProgress] = useState<Progress>();
   const stop = useRef(new AbortController());
-  const words = WORDS[deed];
+  const labels = LABELS[action];
   const isFilter = !Array.isArray(of);
-  const source = isFilter ? narrowed(deed, of) : of.filter((row) => fits(deed, row));
+  const source = isFilter ? narrowFilter(action, of) : of.filter((row) => appliesTo(action, row));
   const counted = useLoad('count', async (signal) => {
     if (Array.isArray(source)) return source.length;
     if (!source) return 0;
@@ -65,12 +71,13 @@ export function Bulk({ deed, of, close }: Props) {
     close();
   };
 
-  if (progress) return <Report deed={deed} progress={progress} leave={leave} />;
+  if (progress) return <Report action={action} progress={progress} leave={leave} />;
   const count = counted.value;
   const others = isFilter || count === undefined ? 0 : of.length - count;
   const run = (event: Event) => {
     event.preventDefault();
-    if (source && count) doMany(deed, partsOf(source), reason, count, setProgress, stop.current.signal);
+    if (source && count)
+      runBulkAction(action, batchesOf(source), reason, count, setProgress, stop.current.signal);
   };
   return (
     <Dialog
@@ -78,23 +85,31 @@ export function Bulk({ deed, of, close }: Props) {
         count === undefined
           ? 'Counting…'
           : count > 0
-            ? `${words.title} ${executions(count)}?`
-            : `Nothing to ${deed}`
+            ? `${labels.title} ${executions(count)}?`
+            : `Nothing to ${action}`
       }
       close={close}
     >
       <form onSubmit={run}>
-        <p>{count === 0 ? `None of them is in a state in which one can ${deed} it.` : words.what}</p>
-        {isFilter && !!count && <p class="quiet">These are all that fit the filter, on this page or not.</p>}
-        {others > 0 && !!count && (
+        <p>
+          {count === 0
+            ? `None of the selected executions can be ${labels.done} in their current status.`
+            : labels.description}
+        </p>
+        {isFilter && !!count && (
           <p class="quiet">
-            {others === 1 ? 'One of those selected is' : `${others} of those selected are`} left out, because
-            of the state {others === 1 ? 'it is' : 'they are'} in.
+            This includes all executions that match the filter, not only those on this page.
           </p>
         )}
-        {deed !== 'resume' && count !== 0 && (
+        {others > 0 && !!count && (
+          <p class="quiet">
+            {others === 1 ? '1 selected execution is' : `${others} selected executions are`} skipped because
+            of {others === 1 ? 'its' : 'their'} status.
+          </p>
+        )}
+        {action !== 'resume' && count !== 0 && (
           <label class="field">
-            Reason, for the record
+            Reason (optional)
             <input value={reason} maxLength={500} onInput={(event) => setReason(event.currentTarget.value)} />
           </label>
         )}
@@ -104,7 +119,7 @@ export function Bulk({ deed, of, close }: Props) {
           </button>
           {count !== 0 && (
             <button type="submit" class="main" disabled={!count}>
-              {words.title} {count?.toLocaleString('en')}
+              {labels.title} {count !== undefined && executions(count)}
             </button>
           )}
         </div>
@@ -113,33 +128,35 @@ export function Bulk({ deed, of, close }: Props) {
   );
 }
 
-function Report({ deed, progress, leave }: { deed: Deed; progress: Progress; leave: () => void }) {
-  const { total, done, refused, isOver, trouble } = progress;
-  const words = WORDS[deed];
+function Report({ action, progress, leave }: { action: BulkAction; progress: Progress; leave: () => void }) {
+  const { total, done, rejected, isFinished, failure } = progress;
+  const labels = LABELS[action];
   const count = (value: number) => value.toLocaleString('en');
-  const left = Math.max(0, total - done - refused.length);
+  const left = Math.max(0, total - done - rejected.length);
   return (
     <Dialog
       title={
-        isOver ? `${count(done)} of ${count(total)} ${words.done}` : `${words.doing} ${executions(total)}`
+        isFinished
+          ? `${count(done)} of ${count(total)} ${labels.done}`
+          : `${labels.doing} ${executions(total)}`
       }
       close={leave}
     >
-      <progress max={total || 1} value={done + refused.length} aria-label="Progress" />
+      <progress max={total || 1} value={done + rejected.length} aria-label="Progress" />
       <p role="status">
-        {isOver
-          ? refused.length === 0 && !trouble && 'All of them.'
-          : `${count(done)} ${words.done}, ${count(left)} to go`}
+        {isFinished
+          ? rejected.length === 0 && !failure && 'Completed without errors.'
+          : `${count(done)} ${labels.done}, ${count(left)} remaining`}
       </p>
-      {trouble && (
+      {failure && (
         <p class="note note-failed" role="alert">
-          {trouble}
+          {failure}
         </p>
       )}
-      {grouped(refused).map(([why, rows]) => (
-        <details key={why} class="refusals" open={refused.length < 6}>
+      {grouped(rejected).map(([why, rows]) => (
+        <details key={why} class="rejections" open={rejected.length < 6}>
           <summary>
-            <b>{count(rows.length)} refused.</b> <Message text={sentenceCase(why)} />
+            <b>{count(rows.length)} rejected.</b> <Message text={sentenceCase(why)} />
           </summary>
           <ul>
             {rows.slice(0, 50).map(({ row }) => (
@@ -154,18 +171,18 @@ function Report({ deed, progress, leave }: { deed: Deed; progress: Progress; lea
         </details>
       ))}
       <div class="actions">
-        <button type="button" class={isOver ? 'main' : ''} onClick={leave}>
-          {isOver ? 'Done' : 'Stop here'}
+        <button type="button" class={isFinished ? 'main' : ''} onClick={leave}>
+          {isFinished ? 'Done' : 'Stop processing'}
         </button>
       </div>
     </Dialog>
   );
 }
 
-/** Refusals of one kind have texts that differ only in ids. */
-function grouped(refused: Refusal[]): [string, Refusal[]][] {
-  const kinds = new Map<string, [string, Refusal[]]>();
-  for (const one of refused) {
+/** Groups rejections by code. Messages with the same code differ only in their IDs. */
+function grouped(rejected: Rejection[]): [string, Rejection[]][] {
+  const kinds = new Map<string, [string, Rejection[]]>();
+  for (const one of rejected) {
     const kind = kinds.get(one.code) ?? [one.why, []];
     kind[1].push(one);
     kinds.set(one.code, kind);

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 
-/** The words of Cedar, the language of policies. */
+/** The tokens of the Cedar policy language. */
 const TOKENS =
   /(\/\/[^\n]*)|(@\w+)|("(?:[^"\\]|\\.)*")|\b(permit|forbid|when|unless|in|has|like|is|if|then|else|true|false)\b|\b(principal|action|resource|context)\b/g;
 const KINDS = ['comment', 'note', 'text', 'word', 'subject'];

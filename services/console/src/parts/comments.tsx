@@ -1,26 +1,26 @@
 import { useState } from 'preact/hooks';
-import { me, request, wordsOf } from '../api/client';
+import { errorMessage, me, request } from '../api/client';
 import { printJson } from '../api/json';
 import type { Comment } from '../api/types';
 import { canComment } from '../model/approval';
-import { Said } from './said';
-import { When } from './time';
+import { Timestamp } from './time';
+import { UntrustedText } from './untrusted-text';
 
 interface Props {
   id: string;
   comments: Comment[];
   isLive: boolean;
-  again: () => void;
+  refresh: () => void;
 }
 
 /** The comments on an execution. New comments are accepted until it ends, including during a rollback. */
-export function Comments({ id, comments, isLive, again }: Props) {
+export function Comments({ id, comments, isLive, refresh }: Props) {
   const hasForm = isLive && canComment(me.value);
   if (comments.length === 0 && !hasForm) return null;
   return (
     <section class="comments" aria-label="Comments">
       <CommentList comments={comments} />
-      {hasForm && <CommentForm id={id} again={again} />}
+      {hasForm && <CommentForm id={id} refresh={refresh} />}
     </section>
   );
 }
@@ -30,28 +30,28 @@ export function CommentList({ comments }: { comments: Comment[] }) {
     <ul>
       {comments.map(({ by, at, text }) => (
         <li key={`${at} ${by}`}>
-          <b>{by}</b> <When at={at} /> <Said text={text} />
+          <b>{by}</b> <Timestamp at={at} /> <UntrustedText text={text} />
         </li>
       ))}
     </ul>
   );
 }
 
-export function CommentForm({ id, again }: Pick<Props, 'id' | 'again'>) {
+export function CommentForm({ id, refresh }: Pick<Props, 'id' | 'refresh'>) {
   const [text, setText] = useState('');
-  const [trouble, setTrouble] = useState<string>();
+  const [failure, setFailure] = useState<string>();
   const [isBusy, setBusy] = useState(false);
   const send = async (event: Event) => {
     event.preventDefault();
     if (isBusy || !text.trim()) return;
     setBusy(true);
-    setTrouble(undefined);
+    setFailure(undefined);
     try {
       await request('POST', `/v1/executions/${id}/comment`, printJson({ text: text.trim() }));
       setText('');
-      again();
+      refresh();
     } catch (error) {
-      setTrouble(wordsOf(error));
+      setFailure(errorMessage(error));
     }
     setBusy(false);
   };
@@ -65,11 +65,11 @@ export function CommentForm({ id, again }: Pick<Props, 'id' | 'again'>) {
         onInput={(event) => setText(event.currentTarget.value)}
       />
       <button type="submit" disabled={isBusy || !text.trim()}>
-        Comment
+        Add comment
       </button>
-      {trouble && (
+      {failure && (
         <p class="note note-failed" role="alert">
-          {trouble}
+          {failure}
         </p>
       )}
     </form>

@@ -1,17 +1,17 @@
 import { useState } from 'preact/hooks';
-import { may, Problem, wordsOf } from '../api/client';
+import { ApiError, errorMessage, may } from '../api/client';
 import type { ExecutionRecord } from '../api/types';
 import { stepLink } from '../model/approval';
-import { perform } from '../model/many';
-import { Dialog, FormEnd } from './dialog';
+import { perform } from '../model/bulk-actions';
+import { Dialog, FormFooter } from './dialog';
 
 interface Props {
   record: ExecutionRecord;
-  again: () => void;
+  refresh: () => void;
 }
 
 /** The compensation steps that a failed execution did not finish, each with a button that retries it. */
-export function UnfinishedCompensations({ record, again }: Props) {
+export function UnfinishedCompensations({ record, refresh }: Props) {
   const [selected, select] = useState<string>();
   const steps = record.unfinishedCompensations ?? [];
   if (steps.length === 0) return null;
@@ -32,12 +32,12 @@ export function UnfinishedCompensations({ record, again }: Props) {
           </li>
         ))}
       </ul>
-      {selected && <RetryDialog {...{ record, again }} stepId={selected} close={() => select(undefined)} />}
+      {selected && <RetryDialog {...{ record, refresh }} stepId={selected} close={() => select(undefined)} />}
     </section>
   );
 }
 
-function RetryDialog({ record, stepId, again, close }: Props & { stepId: string; close: () => void }) {
+function RetryDialog({ record, stepId, refresh, close }: Props & { stepId: string; close: () => void }) {
   const [reason, setReason] = useState('');
   const [error, setError] = useState('');
   const [needsConfirmation, setNeedsConfirmation] = useState(false);
@@ -49,11 +49,11 @@ function RetryDialog({ record, stepId, again, close }: Props & { stepId: string;
     setBusy(true);
     try {
       await perform('retry', record.executionId, reason, isConfirmed ? [stepId] : [], stepId);
-      again();
+      refresh();
       close();
     } catch (failure) {
-      if (failure instanceof Problem && failure.code === 'MAY_HAVE_BEEN_DONE') setNeedsConfirmation(true);
-      setError(wordsOf(failure));
+      if (failure instanceof ApiError && failure.code === 'MAY_HAVE_BEEN_DONE') setNeedsConfirmation(true);
+      setError(errorMessage(failure));
       setBusy(false);
     }
   };
@@ -74,9 +74,9 @@ function RetryDialog({ record, stepId, again, close }: Props & { stepId: string;
             Run it again, although its effect may happen twice
           </label>
         )}
-        <FormEnd close={close} trouble={error} isOff={isBusy || (needsConfirmation && !isConfirmed)}>
+        <FormFooter close={close} failure={error} isDisabled={isBusy || (needsConfirmation && !isConfirmed)}>
           Retry compensation
-        </FormEnd>
+        </FormFooter>
       </form>
     </Dialog>
   );

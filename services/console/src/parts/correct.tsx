@@ -1,23 +1,23 @@
 import { useState } from 'preact/hooks';
-import { Problem, request, wordsOf } from '../api/client';
+import { ApiError, errorMessage, request } from '../api/client';
 import { type Json, parseJson, printJson } from '../api/json';
 import type { ApprovalSummary, Finding } from '../api/types';
-import { Dialog, FormEnd } from './dialog';
+import { Dialog, FormFooter } from './dialog';
 import { fullInputs } from './inputs';
-import { Message } from './said';
+import { Message } from './untrusted-text';
 
 interface Props {
   item: ApprovalSummary;
-  again: () => void;
+  refresh: () => void;
 }
 
 /** Replaces the inputs of a step that waits for approval. Policy then evaluates the step again. */
-export function Correct({ item, again }: Props) {
+export function Correct({ item, refresh }: Props) {
   const [inputs, setInputs] = useState<Json>();
   const [error, setError] = useState('');
   const open = () => {
     setError('');
-    fullInputs(item).then(setInputs, (failure) => setError(wordsOf(failure)));
+    fullInputs(item).then(setInputs, (failure) => setError(errorMessage(failure)));
   };
   return (
     <>
@@ -25,16 +25,16 @@ export function Correct({ item, again }: Props) {
         Correct inputs…
       </button>
       {error && <p role="alert">{error}</p>}
-      {inputs !== undefined && <Editor {...{ item, inputs, again }} close={() => setInputs(undefined)} />}
+      {inputs !== undefined && <Editor {...{ item, inputs, refresh }} close={() => setInputs(undefined)} />}
     </>
   );
 }
 
-function Editor({ item, inputs, again, close }: Props & { inputs: Json; close: () => void }) {
+function Editor({ item, inputs, refresh, close }: Props & { inputs: Json; close: () => void }) {
   const { executionId: id, stepId: step, approval } = item;
   const [text, setText] = useState(() => printJson(inputs));
   const [reason, setReason] = useState('');
-  const [trouble, setTrouble] = useState<{ words: string; findings: Finding[] }>();
+  const [submitError, setSubmitError] = useState<{ message: string; findings: Finding[] }>();
   const [isBusy, setBusy] = useState(false);
   const send = async (event: Event) => {
     event.preventDefault();
@@ -43,11 +43,11 @@ function Editor({ item, inputs, again, close }: Props & { inputs: Json; close: (
     try {
       value = parseJson(text);
     } catch {
-      setTrouble({ words: 'The inputs are not valid JSON.', findings: [] });
+      setSubmitError({ message: 'The inputs are not valid JSON.', findings: [] });
       return;
     }
     setBusy(true);
-    setTrouble(undefined);
+    setSubmitError(undefined);
     const body = { inputs: value, reason: reason.trim(), blockId: approval.blockId };
     try {
       await request(
@@ -55,10 +55,13 @@ function Editor({ item, inputs, again, close }: Props & { inputs: Json; close: (
         `/v1/executions/${id}/steps/${encodeURIComponent(step)}/correct`,
         printJson(body),
       );
-      again();
+      refresh();
       close();
     } catch (error) {
-      setTrouble({ words: wordsOf(error), findings: error instanceof Problem ? error.findings : [] });
+      setSubmitError({
+        message: errorMessage(error),
+        findings: error instanceof ApiError ? error.findings : [],
+      });
       setBusy(false);
     }
   };
@@ -87,19 +90,19 @@ function Editor({ item, inputs, again, close }: Props & { inputs: Json; close: (
             onInput={(event) => setReason(event.currentTarget.value)}
           />
         </label>
-        {trouble && (
+        {submitError && (
           <div class="note note-failed" role="alert">
-            {trouble.words}
-            {trouble.findings.map(({ path, message }) => (
+            {submitError.message}
+            {submitError.findings.map(({ path, message }) => (
               <p key={`${path} ${message}`}>
                 <code>{path}</code> <Message text={message} />
               </p>
             ))}
           </div>
         )}
-        <FormEnd close={close} isOff={isBusy || !reason.trim()}>
+        <FormFooter close={close} isDisabled={isBusy || !reason.trim()}>
           Submit changes
-        </FormEnd>
+        </FormFooter>
       </form>
     </Dialog>
   );

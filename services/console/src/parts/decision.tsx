@@ -2,17 +2,17 @@ import { me } from '../api/client';
 import type { ApprovalSummary } from '../api/types';
 import { permissions } from '../model/approval';
 import type { Outcome } from '../model/votes';
-import { Ballot } from './ballot';
 import { Correct } from './correct';
+import { VoteForm } from './vote-form';
 
 interface Props {
   item: ApprovalSummary;
-  setFate: (id: string, fate: Outcome) => void;
-  again: () => void;
+  onOutcome: (id: string, outcome: Outcome) => void;
+  refresh: () => void;
 }
 
 /** The actions that the viewer can take on a pending approval: approve, reject and correct. */
-export function Decision({ item, setFate, again }: Props) {
+export function Decision({ item, onOutcome, refresh }: Props) {
   const { canApprove, canReject, isExcluded } = permissions(item, me.value);
   return (
     <>
@@ -23,9 +23,9 @@ export function Decision({ item, setFate, again }: Props) {
         </p>
       )}
       {canReject && (
-        <Ballot {...{ item, canApprove, setFate, again }}>
-          {item.inputs !== undefined && <Correct item={item} again={again} />}
-        </Ballot>
+        <VoteForm {...{ item, canApprove, onOutcome, refresh }}>
+          {item.inputs !== undefined && <Correct item={item} refresh={refresh} />}
+        </VoteForm>
       )}
     </>
   );

@@ -1,33 +1,33 @@
 import type { DeputyPeriod, OpenApproval } from '../api/types';
-import { voters } from '../model/words';
-import { present, useTold, When } from './time';
+import { describeApprovers } from '../model/labels';
+import { serverNow, Timestamp, useTickingText } from './time';
 
-/** The people who may vote for a part of the time. */
+/** Lists the deputies, who can vote only during a given period. */
 export function Deputies({ of }: { of: OpenApproval }) {
   return (
     <>
       {of.deputies?.map(({ who, from, until }) => (
         <span key={JSON.stringify([who, from, until])}>
           {' '}
-          From <When at={from} />
+          From <Timestamp at={from} />
           {until !== of.expiresAt && (
             <>
               {' '}
-              until <When at={until} />
+              until <Timestamp at={until} />
             </>
           )}
-          , {voters([who])} may vote too.
+          , {describeApprovers([who])} can also vote.
         </span>
       ))}
     </>
   );
 }
 
-/** The page knows the server's clock to about a second. */
+/** The console's estimate of the server clock is accurate to about one second. */
 const MARGIN_MS = 2000;
 
-/** A text that changes when a period begins or ends. No event tells of that. */
-export function useShift(periods: DeputyPeriod[]): string {
+/** Returns a key that changes when a deputy period starts or ends, which no event reports. */
+export function useDeputyPeriodKey(periods: DeputyPeriod[]): string {
   const bounds = periods.flatMap(({ from, until }) => [Date.parse(from), Date.parse(until)]);
-  return useTold(() => String(bounds.filter((bound) => bound + MARGIN_MS <= present()).length));
+  return useTickingText(() => String(bounds.filter((bound) => bound + MARGIN_MS <= serverNow()).length));
 }

@@ -7,7 +7,7 @@ interface Props {
   children: ComponentChildren;
 }
 
-/** A dialog that keeps the keyboard inside and gives the focus back. The browser does both. */
+/** A modal dialog. The browser traps the focus and restores it on close. */
 export function Dialog({ title, close, children }: Props) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
@@ -36,29 +36,29 @@ export function Dialog({ title, close, children }: Props) {
   );
 }
 
-interface EndProps {
+interface FooterProps {
   close: () => void;
-  /** What went wrong. */
-  trouble?: string;
-  isOff: boolean;
-  /** The word on the button that sends the form. */
+  /** The error message to display. */
+  failure?: string;
+  isDisabled: boolean;
+  /** The label of the submit button. */
   children: ComponentChildren;
 }
 
-/** The end of a form in a dialog: the way back, and the way on. */
-export function FormEnd({ close, trouble, isOff, children }: EndProps) {
+/** The footer of a dialog form, with Back and submit buttons. */
+export function FormFooter({ close, failure, isDisabled, children }: FooterProps) {
   return (
     <>
-      {trouble && (
+      {failure && (
         <p class="note note-failed" role="alert">
-          {trouble}
+          {failure}
         </p>
       )}
       <div class="actions">
         <button type="button" onClick={close}>
           Back
         </button>
-        <button type="submit" class="main" disabled={isOff}>
+        <button type="submit" class="main" disabled={isDisabled}>
           {children}
         </button>
       </div>

@@ -1,29 +1,29 @@
 import { memo } from 'preact/compat';
 import { useMemo, useState } from 'preact/hooks';
-import { type Moment, mentions } from '../model/history';
+import { type HistoryEvent, mentions } from '../model/history';
+import { describeEvent, eventTone } from '../model/labels';
 import { duration } from '../model/time';
-import { eventTone, happening } from '../model/words';
-import { Signal } from './signal';
-import { When } from './time';
+import { StatusIcon } from './status-icon';
+import { Timestamp } from './time';
 import { Raw } from './value';
 
-/** The events that are listed at once. */
+/** The number of events displayed initially. */
 const SHOWN = 300;
 
 interface Props {
-  moments: readonly Moment[];
+  events: readonly HistoryEvent[];
   version: number;
   choose: (version: number) => void;
 }
 
-export function Events({ moments, version, choose }: Props) {
-  const [words, setWords] = useState('');
+export function Events({ events, version, choose }: Props) {
+  const [search, setSearch] = useState('');
   const [count, setCount] = useState(SHOWN);
   const found = useMemo(
-    () => (words.trim() ? moments.filter((moment) => mentions(moment, words.trim())) : moments),
-    [moments, words],
+    () => (search.trim() ? events.filter((entry) => mentions(entry, search.trim())) : events),
+    [events, search],
   );
-  const first = moments[0]?.version ?? 1;
+  const first = events[0]?.version ?? 1;
   return (
     <section class="events" aria-labelledby="events">
       <header>
@@ -32,22 +32,22 @@ export function Events({ moments, version, choose }: Props) {
           type="search"
           placeholder="Search events"
           aria-label="Search events"
-          value={words}
-          onInput={(event) => setWords(event.currentTarget.value)}
+          value={search}
+          onInput={(event) => setSearch(event.currentTarget.value)}
         />
       </header>
       <ol>
-        {found.slice(0, count).map((moment) => (
+        {found.slice(0, count).map((entry) => (
           <Event
-            key={moment.version}
-            moment={moment}
-            before={moments[moment.version - first - 1]?.at}
-            when={moment.version === version ? 'now' : moment.version > version ? 'later' : 'before'}
+            key={entry.version}
+            entry={entry}
+            before={events[entry.version - first - 1]?.at}
+            when={entry.version === version ? 'now' : entry.version > version ? 'later' : 'before'}
             choose={choose}
           />
         ))}
       </ol>
-      {found.length === 0 && <p class="quiet">No event mentions this.</p>}
+      {found.length === 0 && <p class="quiet">No matching events.</p>}
       {found.length > count && (
         <button type="button" class="more" onClick={() => setCount(found.length)}>
           Show all {found.length.toLocaleString('en')}
@@ -58,50 +58,50 @@ export function Events({ moments, version, choose }: Props) {
 }
 
 interface EventProps {
-  moment: Moment;
+  entry: HistoryEvent;
   before: number | undefined;
   when: 'before' | 'now' | 'later';
   choose: (version: number) => void;
 }
 
-const Event = memo(({ moment, before, when, choose }: EventProps) => {
+const Event = memo(({ entry, before, when, choose }: EventProps) => {
   const [isOpen, open] = useState(false);
-  const gap = before === undefined ? 0 : moment.at - before;
+  const gap = before === undefined ? 0 : entry.at - before;
   return (
     <li class={`event event-${when}`}>
       <button
         type="button"
         class="event-version"
-        onClick={() => choose(moment.version)}
+        onClick={() => choose(entry.version)}
         aria-current={when === 'now' ? 'true' : undefined}
-        aria-label={`Show the state after event ${moment.version}`}
+        aria-label={`Show the state after event ${entry.version}`}
       >
-        {moment.version}
+        {entry.version}
       </button>
       <span class="time">
-        <When at={moment.at} />
+        <Timestamp at={entry.at} />
       </span>
       <span class="gap">{gap > 0 && `+${duration(gap)}`}</span>
-      <Signal tone={eventTone(moment)} size={14} />
+      <StatusIcon tone={eventTone(entry)} size={14} />
       <span class="event-what">
-        {moment.stepId && <bdi class="event-step">{moment.stepId}</bdi>}
-        {moment.actorId && <b>{moment.actorId} </b>}
-        {happening(moment)}
+        {entry.stepId && <bdi class="event-step">{entry.stepId}</bdi>}
+        {entry.actorId && <b>{entry.actorId} </b>}
+        {describeEvent(entry)}
       </span>
       <button type="button" class="plain event-more" aria-expanded={isOpen} onClick={() => open(!isOpen)}>
-        {moment.event}
+        {entry.event}
       </button>
       {isOpen && (
         <div class="event-data">
           <p>
-            Written by <b>{moment.service}</b>
-            {moment.hash && (
+            Written by <b>{entry.service}</b>
+            {entry.hash && (
               <>
-                , hash <code>{moment.hash}</code>
+                , hash <code>{entry.hash}</code>
               </>
             )}
           </p>
-          <Raw value={moment.data} />
+          <Raw value={entry.data} />
         </div>
       )}
     </li>

@@ -1,70 +1,70 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { get } from '../api/client';
 import type { Page, Status } from '../api/types';
-import type { Filter } from '../model/many';
+import type { Filter } from '../model/bulk-actions';
 import { setQuery } from '../router';
 import { useLoad, useThrottled } from './load';
-import type { Signal } from './signal';
+import type { StatusIcon } from './status-icon';
 
 export interface View {
   key: string;
   name: string;
-  tone: Parameters<typeof Signal>[0]['tone'];
+  tone: Parameters<typeof StatusIcon>[0]['tone'];
   filter: Filter;
 }
 
 const statuses = (...names: Status[]) => ({ statuses: names });
 
-/** The groups of states that people look for. */
+/** The status groups that users can filter by. */
 export const VIEWS: View[] = [
-  { key: 'waiting', name: 'Wait for approval', tone: 'person', filter: { waitingFor: 'approval' } },
+  { key: 'waiting', name: 'Awaiting approval', tone: 'person', filter: { waitingFor: 'approval' } },
   {
     key: 'active',
-    name: 'Under way',
+    name: 'In progress',
     tone: 'active',
     filter: statuses('received', 'awaiting_draft', 'drafted', 'compiled', 'verified', 'running', 'stopping'),
   },
   { key: 'held', name: 'On hold', tone: 'held', filter: { waitingFor: 'hold' } },
   { key: 'paused', name: 'Paused', tone: 'held', filter: statuses('paused') },
   { key: 'failed', name: 'Failed or stopped', tone: 'failed', filter: statuses('failed', 'corrupt') },
-  { key: 'refused', name: 'Plan refused', tone: 'refused', filter: statuses('rejected') },
+  { key: 'refused', name: 'Plan rejected', tone: 'refused', filter: statuses('rejected') },
   { key: 'completed', name: 'Completed', tone: 'done', filter: statuses('completed') },
 ];
 
 const PERIODS: Record<string, [string, number]> = {
-  '1h': ['the last hour', 3_600_000],
-  '1d': ['the last day', 86_400_000],
-  '7d': ['the last 7 days', 7 * 86_400_000],
-  '30d': ['the last 30 days', 30 * 86_400_000],
+  '1h': ['Last hour', 3_600_000],
+  '1d': ['Last 24 hours', 86_400_000],
+  '7d': ['Last 7 days', 7 * 86_400_000],
+  '30d': ['Last 30 days', 30 * 86_400_000],
 };
 
 const COUNT_MS = 2000;
 
 export function filterOf(url: URL): Filter {
-  const ask = (name: string) => url.searchParams.get(name);
-  const period = PERIODS[ask('since') ?? '']?.[1];
+  const param = (name: string) => url.searchParams.get(name);
+  const period = PERIODS[param('since') ?? '']?.[1];
   return {
-    text: ask('text'),
-    actorId: ask('by'),
-    riskTier: ask('risk'),
-    skillKey: ask('skill'),
-    scheduleId: ask('schedule'),
+    text: param('text'),
+    actorId: param('by'),
+    riskTier: param('risk'),
+    skillKey: param('skill'),
+    scheduleId: param('schedule'),
     createdFrom: period === undefined ? null : new Date(Date.now() - period).toISOString(),
   };
 }
 
-export function Search({ url }: { url: URL }) {
-  const ask = (name: string) => url.searchParams.get(name) ?? '';
-  const [text, setText] = useState(ask('text'));
-  const [who, setWho] = useState(ask('by'));
-  const [skill, setSkill] = useState(ask('skill'));
-  // Phones have no room for all of them at once.
-  const [isOpen, open] = useState(['by', 'skill', 'risk', 'since'].some((name) => ask(name) !== ''));
+export function SearchFilters({ url }: { url: URL }) {
+  const param = (name: string) => url.searchParams.get(name) ?? '';
+  const [text, setText] = useState(param('text'));
+  const [requester, setRequester] = useState(param('by'));
+  const [skill, setSkill] = useState(param('skill'));
+  // Phones do not have room for all filters at once.
+  const [isOpen, open] = useState(['by', 'skill', 'risk', 'since'].some((name) => param(name) !== ''));
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   useEffect(() => {
-    setText(ask('text'));
-    setWho(ask('by'));
-    setSkill(ask('skill'));
+    setText(param('text'));
+    setRequester(param('by'));
+    setSkill(param('skill'));
   }, [url.search]);
   const soon = (name: string, value: string) => {
     clearTimeout(timer.current);
@@ -77,38 +77,34 @@ export function Search({ url }: { url: URL }) {
     };
   return (
     <search class={isOpen ? 'search' : 'search closed'}>
-      {ask('schedule') && (
-        <button
-          type="button"
-          title="Show all, not only those of this schedule"
-          onClick={() => setQuery({ schedule: null })}
-        >
-          Of {ask('schedule')} ×
+      {param('schedule') && (
+        <button type="button" title="Clear schedule filter" onClick={() => setQuery({ schedule: null })}>
+          Schedule: {param('schedule')} ×
         </button>
       )}
       <input
         type="search"
-        placeholder="Search what was asked"
-        aria-label="Search what was asked"
+        placeholder="Search requests"
+        aria-label="Search requests"
         maxLength={200}
         value={text}
         onInput={typed('text', setText)}
       />
       <button type="button" class="filters" aria-expanded={isOpen} onClick={() => open(!isOpen)}>
-        Filter
+        Filters
       </button>
       <input
         class="filter"
-        placeholder="By anybody"
-        aria-label="Asked by"
+        placeholder="Any requester"
+        aria-label="Requester"
         maxLength={128}
-        value={who}
-        onInput={typed('by', setWho)}
+        value={requester}
+        onInput={typed('by', setRequester)}
       />
       <input
         class="filter"
-        placeholder="With any skill"
-        aria-label="Skill that it uses"
+        placeholder="Any skill"
+        aria-label="Skill"
         maxLength={200}
         value={skill}
         onInput={typed('skill', setSkill)}
@@ -116,7 +112,7 @@ export function Search({ url }: { url: URL }) {
       <select
         class="filter"
         aria-label="Risk"
-        value={ask('risk')}
+        value={param('risk')}
         onChange={(event) => setQuery({ risk: event.currentTarget.value })}
       >
         <option value="">Any risk</option>
@@ -126,14 +122,14 @@ export function Search({ url }: { url: URL }) {
       </select>
       <select
         class="filter"
-        aria-label="Period"
-        value={ask('since')}
+        aria-label="Time range"
+        value={param('since')}
         onChange={(event) => setQuery({ since: event.currentTarget.value })}
       >
         <option value="">Any time</option>
-        {Object.entries(PERIODS).map(([name, [words]]) => (
+        {Object.entries(PERIODS).map(([name, [label]]) => (
           <option key={name} value={name}>
-            In {words}
+            {label}
           </option>
         ))}
       </select>
@@ -141,15 +137,15 @@ export function Search({ url }: { url: URL }) {
   );
 }
 
-/** The number of executions in each group, under the filters that all groups share. */
+/** Counts the executions in each group, applying the filters that all groups share. */
 export function useCounts(common: Filter): { of: (key: string) => string; reload: () => void } {
   const { value, reload } = useLoad(`counts ${JSON.stringify(common)}`, async (signal) => {
-    const ask = (filter: object) =>
+    const count = (filter: object) =>
       get<Page<unknown> & Counts>('/v1/executions', { ...common, ...filter, limit: 1 }, signal);
     const [all, waiting, held] = await Promise.all([
-      ask({ countByStatus: true }),
-      ask({ waitingFor: 'approval' }),
-      ask({ waitingFor: 'hold' }),
+      count({ countByStatus: true }),
+      count({ waitingFor: 'approval' }),
+      count({ waitingFor: 'hold' }),
     ]);
     return grouped(all.counts ?? {}, { all: all.total, waiting: waiting.total, held: held.total });
   });
@@ -161,7 +157,7 @@ interface Counts {
   counts?: Partial<Record<Status, number>> | null;
 }
 
-/** `totals` are those of the groups that are not made of states. */
+/** `totals` holds the counts of the groups that are not defined by status. */
 function grouped(counts: NonNullable<Counts['counts']>, totals: Record<string, number>): Map<string, number> {
   const sum = ({ filter }: View) =>
     ((filter.statuses ?? []) as Status[]).reduce((total, status) => total + (counts[status] ?? 0), 0);

@@ -1,14 +1,14 @@
 import { useState } from 'preact/hooks';
-import { get, may, me, Problem, post, wordsOf } from '../api/client';
+import { ApiError, errorMessage, get, may, me, post } from '../api/client';
 import type { Hold } from '../api/types';
-import { covered } from '../model/words';
-import { Dialog, FormEnd } from './dialog';
-import { Trouble, useLoad } from './load';
-import { Said } from './said';
-import { Signal } from './signal';
-import { Age, When } from './time';
+import { describeHoldScope } from '../model/labels';
+import { Dialog, FormFooter } from './dialog';
+import { ErrorState, useLoad } from './load';
+import { StatusIcon } from './status-icon';
+import { Age, Timestamp } from './time';
+import { UntrustedText } from './untrusted-text';
 
-/** The holds of the workspace, which keep everything new from beginning. `round` changes when they are asked for again. */
+/** Lists the workspace's holds, which prevent new work from starting. Changing `round` reloads them. */
 export function Holds({ round }: { round: number }) {
   const [chosen, choose] = useState<Hold>();
   const { value, error, isLoading, reload } = useLoad(`holds ${round}`, async (signal) => {
@@ -16,66 +16,67 @@ export function Holds({ round }: { round: number }) {
       return await get<{ holds: Hold[] }>('/v1/hold.list', {}, signal);
     } catch (error) {
       // Older servers have no holds.
-      if (!(error instanceof Problem) || ![404, 405].includes(error.status)) throw error;
+      if (!(error instanceof ApiError) || ![404, 405].includes(error.status)) throw error;
       return { holds: [] };
     }
   });
-  if (error !== undefined && !isLoading && !value) return <Trouble error={error} retry={reload} />;
+  if (error !== undefined && !isLoading && !value) return <ErrorState error={error} retry={reload} />;
   if (!value || value.holds.length === 0) return null;
   return (
     <section aria-label="Holds">
       <ul class="incidents holds">
         {value.holds.map((hold) => (
           <li key={`${hold.everywhere} ${hold.scope}`}>
-            <Signal tone="held" size={20} />
+            <StatusIcon tone="held" size={20} />
             <div>
               <h2>
-                <Said text={covered(hold.scope)} /> is held{hold.everywhere && ' in every workspace'}
+                On hold{hold.everywhere && ' in all workspaces'}:{' '}
+                <UntrustedText text={describeHoldScope(hold.scope)} />
               </h2>
               {hold.reason && (
                 <p>
-                  <Said text={hold.reason} length={300} />
+                  <UntrustedText text={hold.reason} length={300} />
                 </p>
               )}
               <p class="facts">
                 <span>
-                  by <b>{hold.placedBy}</b>
+                  placed by <b>{hold.placedBy}</b>
                 </span>
                 <span>
-                  <When at={hold.placedAt} />, <Age at={hold.placedAt} /> ago
+                  <Timestamp at={hold.placedAt} />, <Age at={hold.placedAt} /> ago
                 </span>
               </p>
             </div>
             {may('hold.set') && (!hold.everywhere || me.value?.workspace === 'global') && (
               <button type="button" onClick={() => choose(hold)}>
-                Lift…
+                Lift hold…
               </button>
             )}
           </li>
         ))}
       </ul>
-      {chosen && <Lift hold={chosen} close={() => choose(undefined)} again={reload} />}
+      {chosen && <Lift hold={chosen} close={() => choose(undefined)} refresh={reload} />}
     </section>
   );
 }
 
-/** The most executions that a server lets go on each second. */
-const PACE_MAX = 1000;
+/** The server's maximum resume rate, in executions per second. */
+const RATE_MAX = 1000;
 
-function Lift({ hold, close, again }: { hold: Hold; close: () => void; again: () => void }) {
-  const [pace, setPace] = useState('');
-  const [trouble, setTrouble] = useState('');
+function Lift({ hold, close, refresh }: { hold: Hold; close: () => void; refresh: () => void }) {
+  const [rate, setRate] = useState('');
+  const [failure, setFailure] = useState('');
   const [isBusy, setBusy] = useState(false);
   const send = async (event: Event) => {
     event.preventDefault();
     setBusy(true);
     try {
-      const body = { scope: hold.scope, ...(pace ? { perSecond: Number(pace) } : {}) };
+      const body = { scope: hold.scope, ...(rate ? { perSecond: Number(rate) } : {}) };
       await post('/v1/hold.lift', body);
-      again();
+      refresh();
       close();
     } catch (error) {
-      setTrouble(wordsOf(error));
+      setFailure(errorMessage(error));
       setBusy(false);
     }
   };
@@ -83,22 +84,21 @@ function Lift({ hold, close, again }: { hold: Hold; close: () => void; again: ()
     <Dialog title="Lift this hold?" close={close}>
       <form onSubmit={send}>
         <p>
-          Everything that waits for it goes on, unless another hold covers it. What begins from now on does
-          not wait.
+          Held executions resume unless another hold applies to them. New executions start without waiting.
         </p>
         <label class="field">
-          Executions that go on each second; 1,000 if it is empty
+          Resume rate in executions per second (default: 1,000)
           <input
             type="number"
             min={1}
-            max={PACE_MAX}
-            value={pace}
-            onInput={(event) => setPace(event.currentTarget.value)}
+            max={RATE_MAX}
+            value={rate}
+            onInput={(event) => setRate(event.currentTarget.value)}
           />
         </label>
-        <FormEnd close={close} trouble={trouble} isOff={isBusy}>
-          Lift it
-        </FormEnd>
+        <FormFooter close={close} failure={failure} isDisabled={isBusy}>
+          Lift hold
+        </FormFooter>
       </form>
     </Dialog>
   );

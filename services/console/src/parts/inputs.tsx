@@ -1,13 +1,13 @@
 import { useState } from 'preact/hooks';
-import { get, wordsOf } from '../api/client';
+import { errorMessage, get } from '../api/client';
 import type { Json } from '../api/json';
-import type { ApprovalSummary, ExecutionAnswer } from '../api/types';
+import type { ApprovalSummary, ExecutionResponse } from '../api/types';
 import { Value } from './value';
 
 /** Returns the untruncated inputs of an approval. Fails if the approval has been replaced or closed. */
 export async function fullInputs(item: ApprovalSummary): Promise<Json> {
   if (!item.inputsAreCut && item.inputs !== undefined) return item.inputs;
-  const { execution, values } = await get<ExecutionAnswer>(`/v1/executions/${item.executionId}`, {
+  const { execution, values } = await get<ExecutionResponse>(`/v1/executions/${item.executionId}`, {
     includePayloads: true,
   });
   const step = execution.steps?.find(({ id }) => id === item.stepId);
@@ -25,7 +25,7 @@ export function Inputs({ item }: { item: ApprovalSummary }) {
   if (item.inputs === undefined) return <p class="quiet">You do not have permission to view the inputs.</p>;
   const load = () => {
     setError('');
-    fullInputs(item).then(setFull, (failure) => setError(wordsOf(failure)));
+    fullInputs(item).then(setFull, (failure) => setError(errorMessage(failure)));
   };
   return (
     <>
@@ -34,7 +34,7 @@ export function Inputs({ item }: { item: ApprovalSummary }) {
         <p class="cut">
           Long values are truncated.{' '}
           <button type="button" class="more" onClick={load}>
-            {error ? 'Try again' : 'Show everything'}
+            {error ? 'Retry' : 'Show full inputs'}
           </button>
           {error && <span role="alert"> {error}</span>}
         </p>

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
-import { Problem, wordsOf } from '../api/client';
+import { ApiError, errorMessage } from '../api/client';
 
 export interface Loaded<T> {
   value: T | undefined;
@@ -11,7 +11,7 @@ export interface Loaded<T> {
 
 const RETRY_MS = 2000;
 
-/** Loads something, and again when `key` changes. What was there stays until the new answer comes. */
+/** Loads data, and reloads it when `key` changes. The previous value remains until the response arrives. */
 export function useLoad<T>(key: string, load: (signal: AbortSignal) => Promise<T>): Loaded<T> {
   const [state, setState] = useState<{ key: string; value?: T; error?: unknown; isLoading: boolean }>({
     key,
@@ -22,8 +22,8 @@ export function useLoad<T>(key: string, load: (signal: AbortSignal) => Promise<T
   latest.current = load;
   useEffect(() => {
     const control = new AbortController();
-    // While nobody answers, the page goes on to say so.
-    setState((before) => ({ ...before, isLoading: !isUnanswered(before.error) }));
+    // Keep displaying the error while the server is unreachable.
+    setState((before) => ({ ...before, isLoading: !isUnreachable(before.error) }));
     latest.current(control.signal).then(
       (value) => !control.signal.aborted && setState({ key, value, isLoading: false }),
       (error) =>
@@ -32,17 +32,17 @@ export function useLoad<T>(key: string, load: (signal: AbortSignal) => Promise<T
     return () => control.abort();
   }, [key, round]);
   const reload = useCallback(() => setRound((count) => count + 1), []);
-  // A request that nobody answered is sent again, until somebody answers.
-  const isGone = !state.isLoading && isUnanswered(state.error);
+  // Retry until the server responds.
+  const shouldRetry = !state.isLoading && isUnreachable(state.error);
   useEffect(() => {
-    if (!isGone) return;
+    if (!shouldRetry) return;
     const timer = setTimeout(reload, RETRY_MS);
     return () => clearTimeout(timer);
-  }, [isGone, state.error, reload]);
+  }, [shouldRetry, state.error, reload]);
   return { value: state.value, error: state.error, isLoading: state.isLoading, reload };
 }
 
-/** Runs something soon, and at most once in each period, however often it is asked for. */
+/** Returns a function that schedules `run`, at most once per period. */
 export function useThrottled(run: () => void, period: number): () => void {
   const latest = useRef(run);
   latest.current = run;
@@ -60,32 +60,34 @@ export function useThrottled(run: () => void, period: number): () => void {
   }, [period]);
 }
 
-/** Whether nobody has answered. Such requests are sent again by themselves. */
-const isUnanswered = (error: unknown) => error instanceof Problem && [0, 502, 503].includes(error.status);
+/** Whether the server was unreachable. Such requests are retried automatically. */
+const isUnreachable = (error: unknown) => error instanceof ApiError && [0, 502, 503].includes(error.status);
 
-export function Trouble({ error, retry }: { error: unknown; retry?: () => void }) {
-  const isForbidden = error instanceof Problem && error.status === 403;
-  if (isUnanswered(error)) {
+export function ErrorState({ error, retry }: { error: unknown; retry?: () => void }) {
+  const isForbidden = error instanceof ApiError && error.status === 403;
+  if (isUnreachable(error)) {
     return (
-      <Empty title="The control plane does not answer">
-        It is asked again every few seconds. This page goes on by itself.
-      </Empty>
+      <EmptyState title="The control plane is unreachable">
+        Retrying every few seconds. This page will update automatically.
+      </EmptyState>
     );
   }
   return (
-    <div class="trouble" role="alert">
-      <strong>{isForbidden ? 'You may not see this' : 'This could not be loaded'}</strong>
-      <p>{wordsOf(error)}</p>
+    <div class="error-state" role="alert">
+      <strong>
+        {isForbidden ? 'You do not have permission to view this' : 'Could not load this content'}
+      </strong>
+      <p>{errorMessage(error)}</p>
       {retry && !isForbidden && (
         <button type="button" onClick={retry}>
-          Try again
+          Retry
         </button>
       )}
     </div>
   );
 }
 
-export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
+export function EmptyState({ title, children }: { title: string; children?: ComponentChildren }) {
   return (
     <div class="empty">
       <svg width="72" height="40" viewBox="0 0 72 40" aria-hidden="true">
@@ -99,8 +101,8 @@ export function Empty({ title, children }: { title: string; children?: Component
   );
 }
 
-/** Rows that stand in for a list while it is loading. */
-export function Waiting({ rows = 6 }: { rows?: number }) {
+/** Placeholder rows for a list that is loading. */
+export function Skeleton({ rows = 6 }: { rows?: number }) {
   return (
     <div class="waiting" role="status" aria-label="Loading">
       {Array.from({ length: rows }, (_, row) => (

@@ -1,76 +1,76 @@
 import { useState } from 'preact/hooks';
-import { me, Problem, request, wordsOf } from '../api/client';
-import { type Json, type Members, parseJson, printJson } from '../api/json';
+import { ApiError, errorMessage, me, request } from '../api/client';
+import { type Json, type JsonObject, parseJson, printJson } from '../api/json';
 import type { ExecutionRecord, Finding, Resolution, StepSummary } from '../api/types';
 import { resolutionChoices } from '../model/record';
-import { Dialog, FormEnd } from './dialog';
-import { Message } from './said';
+import { Dialog, FormFooter } from './dialog';
+import { Message } from './untrusted-text';
 
 interface Props {
   record: ExecutionRecord;
   step: StepSummary;
-  again: () => void;
+  refresh: () => void;
 }
 
-/** Whether the reader may be the one who says it. Who asked for a step has no say where people approve it. */
-export function maySay({ actor, mode }: ExecutionRecord, step: StepSummary): boolean {
-  const isPeoples = mode === 'assist' || step.verdict !== 'autonomous' || step.tier === 'high';
-  const asked = [actor?.id, actor?.via];
-  return step.mayResolve === true && !(isPeoples && asked.includes(me.value?.id));
+/** Whether the user can resolve the step. A requester cannot resolve a step that requires approval. */
+export function canResolve({ actor, mode }: ExecutionRecord, step: StepSummary): boolean {
+  const requiresApproval = mode === 'assist' || step.verdict !== 'autonomous' || step.tier === 'high';
+  const requesters = [actor?.id, actor?.via];
+  return step.mayResolve === true && !(requiresApproval && requesters.includes(me.value?.id));
 }
 
-/** What somebody has found out about a step that failed or may have been done. */
+/** Records the actual outcome of a step that failed or has an unknown outcome. */
 export function Resolve(props: Props) {
   const [isOpen, setOpen] = useState(false);
   return (
     <p>
       <button type="button" onClick={() => setOpen(true)}>
-        Say what became of it…
+        Resolve step…
       </button>
-      {isOpen && <Ask {...props} close={() => setOpen(false)} />}
+      {isOpen && <ResolveDialog {...props} close={() => setOpen(false)} />}
     </p>
   );
 }
 
-function Ask({ record, step, again, close }: Props & { close: () => void }) {
+function ResolveDialog({ record, step, refresh, close }: Props & { close: () => void }) {
   const choices = resolutionChoices(record, step);
   const [selected, setResolution] = useState<Resolution>();
   const resolution = selected && choices[selected] ? selected : undefined;
   const [output, setOutput] = useState('{}');
   const [reason, setReason] = useState('');
-  const [trouble, setTrouble] = useState<{ words: string; findings: Finding[] }>();
+  const [failure, setFailure] = useState<{ message: string; findings: Finding[] }>();
   const [isBusy, setBusy] = useState(false);
   const send = async (event: Event) => {
     event.preventDefault();
     if (isBusy || !resolution) return;
-    const body: Members = { resolution, reason: reason.trim() };
-    // Names the run that is shown, so that a late answer says nothing of a later one.
+    const body: JsonObject = { resolution, reason: reason.trim() };
+    // Specify the displayed run, so that a late submission cannot apply to a later run.
     if (record.runId) body.runId = record.runId;
     if (resolution === 'done') {
       const value = read(output);
       if (value === undefined) {
-        setTrouble({ words: 'The output is not JSON.', findings: [] });
+        setFailure({ message: 'The output is not valid JSON.', findings: [] });
         return;
       }
       body.output = value;
     }
     setBusy(true);
-    setTrouble(undefined);
+    setFailure(undefined);
     const path = `/v1/executions/${record.executionId}/steps/${encodeURIComponent(step.id)}/resolve`;
     try {
       await request('POST', path, printJson(body));
-      again();
+      refresh();
       close();
     } catch (error) {
-      setTrouble({ words: wordsOf(error), findings: error instanceof Problem ? error.findings : [] });
+      setFailure({ message: errorMessage(error), findings: error instanceof ApiError ? error.findings : [] });
       setBusy(false);
     }
   };
   return (
-    <Dialog title={`What became of ${step.id}?`} close={close}>
+    <Dialog title={`Resolve step ${step.id}`} close={close}>
       <form onSubmit={send}>
         <fieldset class="choices">
-          <legend>Look where its effect would show, then say</legend>
+          <legend>Check the target system, then select the outcome</legend>
           {Object.entries(choices).map(([one, [label, consequence]]) => (
             <label key={one}>
               <input
@@ -88,7 +88,7 @@ function Ask({ record, step, again, close }: Props & { close: () => void }) {
         </fieldset>
         {resolution === 'done' && (
           <label class="field">
-            Its output, as JSON
+            Output (JSON)
             <textarea
               rows={5}
               spellcheck={false}
@@ -98,7 +98,7 @@ function Ask({ record, step, again, close }: Props & { close: () => void }) {
           </label>
         )}
         <label class="field">
-          How you know, for the record
+          How you verified the outcome
           <input
             value={reason}
             maxLength={1000}
@@ -106,19 +106,19 @@ function Ask({ record, step, again, close }: Props & { close: () => void }) {
             onInput={(event) => setReason(event.currentTarget.value)}
           />
         </label>
-        {trouble && (
+        {failure && (
           <div class="note note-failed" role="alert">
-            {trouble.words}
-            {trouble.findings.map(({ path, message }) => (
+            {failure.message}
+            {failure.findings.map(({ path, message }) => (
               <p key={`${path} ${message}`}>
                 <code>{path}</code> <Message text={message} />
               </p>
             ))}
           </div>
         )}
-        <FormEnd close={close} isOff={isBusy || !resolution || !reason.trim()}>
-          Record it, and go on
-        </FormEnd>
+        <FormFooter close={close} isDisabled={isBusy || !resolution || !reason.trim()}>
+          Resolve and continue
+        </FormFooter>
       </form>
     </Dialog>
   );

@@ -1,44 +1,44 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { get, me, reachable, request } from '../api/client';
-import { link, openFeed, reached, useFeed } from '../api/shared';
+import { feedPosition, link, openFeed, useFeed } from '../api/shared-feed';
 import type { ApprovalSummary, Page } from '../api/types';
 import { clock } from '../model/time';
 import { go, useLocation } from '../router';
 import { Store, useStore } from '../store';
-import { Keys } from './keys';
 import { useThrottled } from './load';
+import { Shortcuts } from './shortcuts';
 import { ThemeSwitch } from './theme';
 import { useNow } from './time';
 
-/** How many steps wait for a vote of the reader. */
-export const waitingForMe = new Store<number | undefined>(undefined);
-/** Approvals also expire, of which no event tells at once. */
-const ASKED_EVERY_MS = 60_000;
+/** The number of steps that are waiting for the user's vote. */
+export const pendingApprovalCount = new Store<number | undefined>(undefined);
+/** Approvals can also expire, which no event reports immediately. */
+const POLL_INTERVAL_MS = 60_000;
 const COUNT_MS = 1000;
 
-/** What the page is about, if that is more than its name. */
+/** The subject of the current page. If set, it replaces the page name in the document title. */
 export const topic = new Store('');
 
-export async function countWaiting() {
+export async function refreshPendingCount() {
   try {
-    const page = await get<Page<ApprovalSummary>>('/v1/approvals', { limit: 1, atLeast: reached() });
-    waitingForMe.set(page.total);
+    const page = await get<Page<ApprovalSummary>>('/v1/approvals', { limit: 1, atLeast: feedPosition() });
+    pendingApprovalCount.set(page.total);
   } catch {
-    // The number stays as it was. The page itself says what is wrong.
+    // Keep the previous count. The page itself reports the error.
   }
 }
 
-interface Place {
+interface NavItem {
   path: string;
   name: string;
   grant: string;
   icon: string;
-  /** Phones have it in the menu of the reader, because their bar has room for five. */
-  isRare?: boolean;
+  /** On phones this page is in the user menu, because the navigation bar has room for only five. */
+  isSecondary?: boolean;
 }
 
-const PAGES: Place[] = [
+const PAGES: NavItem[] = [
   { path: '/executions', name: 'Executions', grant: 'execution.read', icon: 'M3 5h14M3 10h14M3 15h9' },
   { path: '/approvals', name: 'Approvals', grant: 'execution.read', icon: 'M4 10.5l4 4l8-9' },
   {
@@ -54,21 +54,21 @@ const PAGES: Place[] = [
     grant: 'execution.read',
     icon: 'M10 3l8 14H2zM10 8.5v4M10 14.2v.6',
   },
-  { path: '/schedules', name: 'Schedules', grant: 'schedule.list', icon: '', isRare: true },
-  { path: '/log', name: 'Log', grant: 'trace.read', icon: '', isRare: true },
-  { path: '/health', name: 'Health', grant: 'health.read', icon: '', isRare: true },
+  { path: '/schedules', name: 'Schedules', grant: 'schedule.list', icon: '', isSecondary: true },
+  { path: '/log', name: 'Log', grant: 'trace.read', icon: '', isSecondary: true },
+  { path: '/health', name: 'Health', grant: 'health.read', icon: '', isSecondary: true },
 ];
 
 export function Shell({ children }: { children: ComponentChildren }) {
   const who = useStore(me);
   const { pathname } = useLocation();
-  const waiting = useStore(waitingForMe);
+  const waiting = useStore(pendingApprovalCount);
   const about = useStore(topic);
   const isAt = (path: string) => (pathname === '/' ? '/executions' : pathname).startsWith(path);
   useEffect(() => {
-    const ask = () => document.visibilityState === 'visible' && countWaiting();
-    ask();
-    const timer = setInterval(ask, ASKED_EVERY_MS);
+    const poll = () => document.visibilityState === 'visible' && refreshPendingCount();
+    poll();
+    const timer = setInterval(poll, POLL_INTERVAL_MS);
     return () => clearInterval(timer);
   }, []);
   useEffect(() => {
@@ -76,21 +76,21 @@ export function Shell({ children }: { children: ComponentChildren }) {
     const page = PAGES.find(({ path }) => isAt(path));
     document.title = `${sign}${about || (page?.name ?? 'Console')} – Control Plane`;
   }, [pathname, waiting, about]);
-  const whose = who && `${who.workspace}/${who.id}`;
-  useEffect(() => (whose ? openFeed(whose) : undefined), [whose]);
-  const countSoon = useThrottled(countWaiting, COUNT_MS);
+  const feedKey = who && `${who.workspace}/${who.id}`;
+  useEffect(() => (feedKey ? openFeed(feedKey) : undefined), [feedKey]);
+  const countSoon = useThrottled(refreshPendingCount, COUNT_MS);
   useFeed({
-    take: (events) => events.some(({ type }) => /\.execution\./.test(type)) && countSoon(),
+    onEvents: (events) => events.some(({ type }) => /\.execution\./.test(type)) && countSoon(),
     restart: countSoon,
   });
   const shown = useRef(pathname);
   useEffect(() => {
-    // Another page begins at its top, for the keyboard and for screen readers too.
+    // After navigation, move the focus to the top of the page for keyboard and screen reader users.
     if (shown.current !== pathname) document.getElementById('content')?.focus({ preventScroll: true });
     shown.current = pathname;
   }, [pathname]);
   if (!who) return null;
-  const places = PAGES.filter(({ grant }) => who.grants.includes(grant));
+  const navItems = PAGES.filter(({ grant }) => who.grants.includes(grant));
   const signOut = async () => {
     await request('DELETE', '/session').catch(() => undefined);
     me.set(null);
@@ -99,20 +99,20 @@ export function Shell({ children }: { children: ComponentChildren }) {
   return (
     <>
       <a class="skip" href="#content">
-        Skip to the content
+        Skip to content
       </a>
       <header class="top">
         <a class="brand" href="/executions">
-          <Mark />
+          <Logo />
           <b>Control Plane</b>
           <span>{who.workspace}</span>
         </a>
         <nav aria-label="Pages">
-          {places.map(({ path, name, icon, isRare }) => (
+          {navItems.map(({ path, name, icon, isSecondary }) => (
             <a
               key={path}
               href={path}
-              class={isRare ? 'rare' : undefined}
+              class={isSecondary ? 'rare' : undefined}
               aria-current={isAt(path) ? 'page' : undefined}
             >
               <svg width="20" height="20" viewBox="0 0 20 20" aria-hidden="true">
@@ -122,7 +122,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
               {path === '/approvals' && !!waiting && (
                 <b class="count">
                   {waiting}
-                  <span class="unseen-text"> waiting for you</span>
+                  <span class="visually-hidden"> awaiting your approval</span>
                 </b>
               )}
             </a>
@@ -130,7 +130,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
         </nav>
         <div class="top-end">
           <Clock />
-          <Keys />
+          <Shortcuts />
           <ThemeSwitch />
           <details class="who">
             <summary>
@@ -138,8 +138,8 @@ export function Shell({ children }: { children: ComponentChildren }) {
             </summary>
             <div>
               <ul class="rare-places">
-                {places
-                  .filter(({ isRare }) => isRare)
+                {navItems
+                  .filter(({ isSecondary }) => isSecondary)
                   .map(({ path, name }) => (
                     <li key={path}>
                       <a href={path}>{name}</a>
@@ -147,7 +147,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
                   ))}
               </ul>
               <p>
-                Signed in as <b>{who.id}</b> in the workspace <b>{who.workspace}</b>
+                Signed in as <b>{who.id}</b> in workspace <b>{who.workspace}</b>
               </p>
               <ul>
                 {who.grants.map((grant) => (
@@ -169,7 +169,7 @@ export function Shell({ children }: { children: ComponentChildren }) {
   );
 }
 
-export function Mark() {
+export function Logo() {
   return (
     <svg class="mark" width="22" height="52" viewBox="0 0 22 52" aria-hidden="true">
       <path d="M11 0v52" stroke="currentColor" stroke-width="3" />
@@ -181,36 +181,36 @@ export function Mark() {
 function Clock() {
   const now = useNow();
   const { state } = useStore(link);
-  const words = { none: 'Not live', opening: 'Connecting', live: 'Live', cut: 'Cut' }[state];
+  const message = { none: 'Not live', opening: 'Connecting', live: 'Live', cut: 'Disconnected' }[state];
   return (
-    <span class={`clock clock-${state}`} title={`The clock of the control plane. ${words}.`}>
+    <span class={`clock clock-${state}`} title={`Control plane time. ${message}.`}>
       <i aria-hidden="true" />
       {clock(now, now)}
     </span>
   );
 }
 
-/** Seconds that a view may be behind before people are told. */
-const BEHIND_MS = 5000;
-/** A feed is often there again at once. */
-const CUT_MS = 2000;
+/** How far the view can lag before a warning appears. */
+const LAG_WARNING_MS = 5000;
+/** The delay before a disconnect is reported. The feed often reconnects immediately. */
+const DISCONNECT_WARNING_MS = 2000;
 
 function Banner() {
   const { state, since, behind } = useStore(link);
   const isReachable = useStore(reachable);
   const now = useNow();
-  const gone = Date.now() - since;
-  let words = '';
+  const elapsed = Date.now() - since;
+  let message = '';
   if (!isReachable) {
-    words = 'The control plane does not answer. What you see may be old. It is asked again until it does.';
-  } else if (state === 'cut' && gone > CUT_MS) {
-    words = `Live updates stopped at ${clock(now - gone, now)}. They go on where they stopped as soon as possible.`;
-  } else if (state === 'live' && behind > BEHIND_MS) {
-    words = 'This view is behind and catches up. The latest changes are not in it yet.';
+    message = 'The control plane is unreachable, so this page may be out of date. Retrying automatically.';
+  } else if (state === 'cut' && elapsed > DISCONNECT_WARNING_MS) {
+    message = `Live updates stopped at ${clock(now - elapsed, now)}. They will resume from that point once reconnected.`;
+  } else if (state === 'live' && behind > LAG_WARNING_MS) {
+    message = 'This view is catching up and does not include the latest changes yet.';
   }
   return (
-    <div class="banner" role="status" hidden={!words}>
-      {words}
+    <div class="banner" role="status" hidden={!message}>
+      {message}
     </div>
   );
 }

@@ -1,11 +1,11 @@
 import { useState } from 'preact/hooks';
 import { get } from '../api/client';
-import { reached } from '../api/shared';
+import { feedPosition } from '../api/shared-feed';
 import type { ApprovalSummary, Page } from '../api/types';
 import type { Outcome } from '../model/votes';
 import { ApprovalDetails } from './approval-details';
 import { Decision } from './decision';
-import { Trouble, useLoad, Waiting } from './load';
+import { ErrorState, Skeleton, useLoad } from './load';
 
 interface Props {
   id: string;
@@ -13,7 +13,7 @@ interface Props {
   blockId: string;
   /** Changes whenever the approval must be loaded again. */
   revision: string;
-  again: () => void;
+  refresh: () => void;
 }
 
 const PAGE_MAX = 500;
@@ -21,7 +21,7 @@ const PAGE_MAX = 500;
 async function findApproval(executionId: string, blockId: string, signal: AbortSignal) {
   let cursor: string | null | undefined;
   do {
-    const query = { executionId, all: true, limit: PAGE_MAX, cursor, atLeast: reached() };
+    const query = { executionId, all: true, limit: PAGE_MAX, cursor, atLeast: feedPosition() };
     const page: Page<ApprovalSummary> = await get('/v1/approvals', query, signal);
     const item = page.items.find(({ approval }) => approval.blockId === blockId);
     if (item) return item;
@@ -31,18 +31,18 @@ async function findApproval(executionId: string, blockId: string, signal: AbortS
 }
 
 /** The pending approval of one step on the execution page. Use `blockId` as its key. */
-export function StepApproval({ id, stepId, blockId, revision, again }: Props) {
+export function StepApproval({ id, stepId, blockId, revision, refresh }: Props) {
   const [outcome, setOutcome] = useState<Outcome>();
   const { value: item, error, reload } = useLoad(revision, (signal) => findApproval(id, blockId, signal));
   const result = outcome && (
-    <p role="status">{outcome.kind === 'counted' ? 'Your vote was recorded.' : outcome.words}</p>
+    <p role="status">{outcome.kind === 'counted' ? 'Your vote was recorded.' : outcome.message}</p>
   );
-  if (item === undefined) return error ? <Trouble error={error} retry={reload} /> : <Waiting rows={3} />;
+  if (item === undefined) return error ? <ErrorState error={error} retry={reload} /> : <Skeleton rows={3} />;
   if (item === null) return result ?? <NotWaiting stepId={stepId} />;
   return (
     <>
       <ApprovalDetails item={item} />
-      {result ?? <Decision item={item} setFate={(_, next) => setOutcome(next)} again={again} />}
+      {result ?? <Decision item={item} onOutcome={(_, next) => setOutcome(next)} refresh={refresh} />}
     </>
   );
 }

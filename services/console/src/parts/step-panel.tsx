@@ -1,38 +1,38 @@
 import { get, may } from '../api/client';
 import type { ExecutionRecord, PolicyExplanation } from '../api/types';
 import { stepLink } from '../model/approval';
-import type { Ballot as Cast, StepState } from '../model/history';
+import type { CastVote, StepState } from '../model/history';
+import { actionName, describeApprovers, RESOLUTIONS, stepLabel } from '../model/labels';
 import { duration } from '../model/time';
-import { actionName, RESOLUTIONS, stepStanding, voters } from '../model/words';
 import { Cedar } from './cedar';
-import { Deputies, useShift } from './deputies';
+import { Deputies, useDeputyPeriodKey } from './deputies';
 import { useLoad } from './load';
-import { maySay, Resolve } from './resolve';
-import { Reasons, Said } from './said';
-import { Risk, Signal } from './signal';
+import { StatusBadge } from './plan-timeline';
+import { canResolve, Resolve } from './resolve';
+import { Risk, StatusIcon } from './status-icon';
 import { NotWaiting, StepApproval } from './step-approval';
-import { Age, When } from './time';
-import { Standing } from './track-map';
+import { Age, Timestamp } from './time';
+import { Reasons, UntrustedText } from './untrusted-text';
 import { Value } from './value';
 
 interface Props {
   id: string;
   step: StepState;
-  /** What undoes it if the run fails. */
-  undoing: StepState | undefined;
+  /** The step that compensates this step if the run fails. */
+  compensation: StepState | undefined;
   isPast: boolean;
   policyVersion: string | undefined;
-  /** As the server tells it now. */
+  /** The current record from the server. */
   record: ExecutionRecord | undefined;
-  again: () => void;
+  refresh: () => void;
 }
 
-/** Everything about one step at the moment that is shown. */
-export function StepPanel({ id, step, undoing, isPast, policyVersion, record, again }: Props) {
+/** The details of one step at the selected point in the history. */
+export function StepPanel({ id, step, compensation, isPast, policyVersion, record, refresh }: Props) {
   const summary = isPast ? undefined : record?.steps?.find((one) => one.id === step.id);
-  const shift = useShift(summary?.approval?.deputies ?? []);
-  const standing = stepStanding(step);
-  const tries = step.spans.filter((span) => span.kind === 'run');
+  const periodKey = useDeputyPeriodKey(summary?.approval?.deputies ?? []);
+  const label = stepLabel(step);
+  const attempts = step.spans.filter((span) => span.kind === 'run');
   // `StepApproval` displays the current inputs, their corrections and the policy's reason.
   const pending = isPast ? undefined : step.block;
   const hasWaited = step.spans.some((span) => span.kind === 'person');
@@ -42,7 +42,7 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
         <h2>
           <bdi>{step.id}</bdi>
         </h2>
-        <Standing {...standing} />
+        <StatusBadge {...label} />
         <code title={step.uses}>{actionName(step.uses, step.action)}</code>
         <Risk tier={step.tier} />
       </header>
@@ -50,11 +50,11 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
         <div class="panel-vote">
           {!pending && <Reasons text={step.block.reason} />}
           <p>
-            Waits for {voters(step.block.eligible, step.block.quorum)}
+            Waiting for {describeApprovers(step.block.eligible, step.block.quorum)}
             {step.block.expiresAt !== undefined && (
               <>
                 {' '}
-                until <When at={step.block.expiresAt} />
+                until <Timestamp at={step.block.expiresAt} />
               </>
             )}
             .{summary?.approval && <Deputies of={summary.approval} />}
@@ -65,8 +65,8 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
               id={id}
               stepId={step.id}
               blockId={pending.id}
-              revision={`${record?.version} ${shift}`}
-              again={again}
+              revision={`${record?.version} ${periodKey}`}
+              refresh={refresh}
             />
           )}
         </div>
@@ -79,36 +79,36 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
       )}
       {step.error && (
         <p class="note note-failed">
-          <b>{step.error.code}</b> {step.error.message && <Said text={step.error.message} />}
+          <b>{step.error.code}</b> {step.error.message && <UntrustedText text={step.error.message} />}
         </p>
       )}
       {step.corrected && !pending && (
         <p class="note">
-          <b>{step.corrected.by}</b> corrected the inputs at <When at={step.corrected.at} />
+          <b>{step.corrected.by}</b> corrected the inputs at <Timestamp at={step.corrected.at} />
           {step.corrected.reason && (
             <>
-              : <Said text={step.corrected.reason} />
+              : <UntrustedText text={step.corrected.reason} />
             </>
           )}
         </p>
       )}
       {step.resolved && (
         <p class="note">
-          <b>{step.resolved.by}</b> said at <When at={step.resolved.at} /> that it{' '}
-          {RESOLUTIONS[step.resolved.resolution]}
+          <b>{step.resolved.by}</b> resolved this step as {RESOLUTIONS[step.resolved.resolution]} at{' '}
+          <Timestamp at={step.resolved.at} />
           {step.resolved.reason && (
             <>
-              : <Said text={step.resolved.reason} />
+              : <UntrustedText text={step.resolved.reason} />
             </>
           )}
         </p>
       )}
-      {record && summary && may('execution.resolve') && maySay(record, summary) && (
-        <Resolve record={record} step={summary} again={again} />
+      {record && summary && may('execution.resolve') && canResolve(record, summary) && (
+        <Resolve record={record} step={summary} refresh={refresh} />
       )}
       {step.skippedBecause ? (
         <p class="note">
-          Skipped: <Said text={step.skippedBecause} />
+          Skipped: <UntrustedText text={step.skippedBecause} />
         </p>
       ) : (
         step.when && (
@@ -119,14 +119,14 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
       )}
       {step.undoes && (
         <p>
-          Undoes <bdi>{step.undoes}</bdi>
+          Compensates <bdi>{step.undoes}</bdi>
         </p>
       )}
-      {undoing && (
+      {compensation && (
         <p>
-          {step.status === 'compensated' ? 'Undone by' : 'If the run fails, it is undone by'}{' '}
-          <a href={stepLink(id, undoing.id)}>
-            <code title={undoing.uses}>{actionName(undoing.uses, undoing.action)}</code>
+          {step.status === 'compensated' ? 'Compensated by' : 'If the run fails, this step is compensated by'}{' '}
+          <a href={stepLink(id, compensation.id)}>
+            <code title={compensation.uses}>{actionName(compensation.uses, compensation.action)}</code>
           </a>
         </p>
       )}
@@ -149,7 +149,7 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
               <ul>
                 {step.deviations?.map(({ path, message }) => (
                   <li key={path + message}>
-                    <Said text={`${path || '/'}: ${message}`} />
+                    <UntrustedText text={`${path || '/'}: ${message}`} />
                   </li>
                 ))}
               </ul>
@@ -164,29 +164,29 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
           <Value value={step.native} form="data" />
         </details>
       )}
-      {step.ballots.length > 0 && (
+      {step.castVotes.length > 0 && (
         <>
           <h3>Votes</h3>
           <ul class="votes">
-            {step.ballots.map((ballot) => (
-              <Vote key={ballot.at} ballot={ballot} />
+            {step.castVotes.map((vote) => (
+              <Vote key={vote.at} vote={vote} />
             ))}
           </ul>
         </>
       )}
-      {tries.length > 0 && (
+      {attempts.length > 0 && (
         <>
           <h3>Attempts</h3>
           <ol class="attempts">
-            {tries.map((span) => (
+            {attempts.map((span) => (
               <li key={span.from}>
                 <b>{span.attempt}</b>
-                <When at={span.from} />
+                <Timestamp at={span.from} />
                 <span>
                   {span.to !== undefined ? (
                     duration(span.to - span.from)
                   ) : isPast ? (
-                    'under way'
+                    'running'
                   ) : (
                     <Age at={span.from} />
                   )}
@@ -203,24 +203,24 @@ export function StepPanel({ id, step, undoing, isPast, policyVersion, record, ag
   );
 }
 
-const Hidden = () => <p class="quiet">Your grants do not show you this.</p>;
+const Hidden = () => <p class="quiet">You do not have permission to view this.</p>;
 
-function Vote({ ballot }: { ballot: Cast }) {
-  const seen = [ballot.inputsDigest && 'these inputs', ballot.planHash && 'this plan']
+function Vote({ vote }: { vote: CastVote }) {
+  const seen = [vote.inputsDigest && 'these inputs', vote.planHash && 'this plan']
     .filter(Boolean)
     .join(' and ');
   return (
     <li>
-      <Signal tone={ballot.isFor ? 'done' : 'refused'} />
+      <StatusIcon tone={vote.isApproval ? 'done' : 'refused'} />
       <div>
-        <b>{ballot.by}</b> {ballot.isFor ? 'approved' : 'rejected'} at <When at={ballot.at} />
-        {ballot.note && (
+        <b>{vote.by}</b> {vote.isApproval ? 'approved' : 'rejected'} at <Timestamp at={vote.at} />
+        {vote.note && (
           <q>
-            <Said text={ballot.note} />
+            <UntrustedText text={vote.note} />
           </q>
         )}
         {seen && (
-          <small title={`Inputs ${ballot.inputsDigest ?? '–'}, plan ${ballot.planHash ?? '–'}`}>
+          <small title={`Inputs ${vote.inputsDigest ?? '–'}, plan ${vote.planHash ?? '–'}`}>
             Bound to {seen}
           </small>
         )}
@@ -241,16 +241,20 @@ function Rule({
   policyVersion: string | undefined;
 }) {
   const { value, error } = useLoad(`${step.id} ${step.policyIds}`, async (signal) => {
-    // Steps pass by quickly while the slider moves.
+    // Debounce, because the step changes rapidly while the slider moves.
     await new Promise((resolve) => setTimeout(resolve, SETTLED_MS));
     signal.throwIfAborted();
     return get<PolicyExplanation>(`/v1/executions/${id}/policy`, { stepId: step.id }, signal);
   });
   const policies = value?.policies ?? [];
-  const verdict = { autonomous: 'It may run by itself', assist: 'It needs people', blocked: 'It is blocked' };
+  const verdict = {
+    autonomous: 'This step can run automatically',
+    assist: 'This step requires approval',
+    blocked: 'This step is blocked',
+  };
   return (
     <>
-      <h3>The rule that decided</h3>
+      <h3>Policy decision</h3>
       <p>{step.verdict && verdict[step.verdict]}.</p>
       {step.reasons.length > 0 && <Reasons text={step.reasons.join('; ')} />}
       {policies.map((policy) => (
@@ -265,11 +269,11 @@ function Rule({
       {policyVersion && (
         <p>
           <a href={`/policies?bundle=${policyVersion}&file=${policies[0]?.file ?? ''}`}>
-            The whole policy of that time
+            View the full policy in effect at the time
           </a>
         </p>
       )}
-      {error !== undefined && <p class="quiet">Its text cannot be loaded now.</p>}
+      {error !== undefined && <p class="quiet">Could not load the policy source.</p>}
     </>
   );
 }

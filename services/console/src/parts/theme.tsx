@@ -3,7 +3,7 @@ import { Store, useStore } from '../store';
 type Theme = 'auto' | 'light' | 'dark';
 const NAME = 'control-plane-theme';
 const NEXT: Record<Theme, Theme> = { auto: 'light', light: 'dark', dark: 'auto' };
-const WORDS: Record<Theme, string> = { auto: 'as the system', light: 'light', dark: 'dark' };
+const LABELS: Record<Theme, string> = { auto: 'system', light: 'light', dark: 'dark' };
 
 const theme = new Store<Theme>(stored());
 
@@ -26,13 +26,13 @@ export function ThemeSwitch() {
     applyTheme();
   };
   return (
-    <button type="button" class="plain" onClick={change} title={`Colours: ${WORDS[value]}`}>
+    <button type="button" class="plain" onClick={change} title={`Theme: ${LABELS[value]}`}>
       <svg width="18" height="18" viewBox="0 0 18 18" aria-hidden="true">
         <circle cx="9" cy="9" r="7" fill="none" stroke="currentColor" stroke-width="1.6" />
         {value === 'auto' && <path d="M9 2a7 7 0 0 1 0 14z" fill="currentColor" />}
         {value === 'dark' && <circle cx="9" cy="9" r="7" fill="currentColor" />}
       </svg>
-      <span class="unseen-text">Colours: {WORDS[value]}</span>
+      <span class="visually-hidden">Theme: {LABELS[value]}</span>
     </button>
   );
 }

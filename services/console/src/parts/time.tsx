@@ -1,44 +1,44 @@
 import { useEffect, useState } from 'preact/hooks';
 import { clockSkew } from '../api/client';
-import { age, clock, instant } from '../model/time';
+import { age, clock, formatTimestamp } from '../model/time';
 import { Store, useStore } from '../store';
 
-/** The present by the clock of the server, once a second. */
+/** Ticks once per second. `serverNow` adjusts the time to the server clock. */
 const ticks = new Store(Date.now());
 setInterval(() => {
   if (document.visibilityState === 'visible') ticks.set(Date.now());
 }, 1000);
 
-export const present = () => Date.now() + clockSkew.value;
+export const serverNow = () => Date.now() + clockSkew.value;
 
 export function useNow(): number {
   useStore(ticks);
-  return present();
+  return serverNow();
 }
 
-/** Draws again only when the text changes. Thousands of these are on a page. */
-export function useTold(tell: () => string): string {
-  const [, draw] = useState('');
-  const text = tell();
-  useEffect(() => ticks.subscribe(() => draw(tell())), [tell]);
+/** Re-renders only when the text changes. A page can contain thousands of these. */
+export function useTickingText(getText: () => string): string {
+  const [, rerender] = useState('');
+  const text = getText();
+  useEffect(() => ticks.subscribe(() => rerender(getText())), [getText]);
   return text;
 }
 
 export function Age({ at }: { at: number | string }) {
   const from = typeof at === 'string' ? Date.parse(at) : at;
-  const text = useTold(() => age(present() - from));
+  const text = useTickingText(() => age(serverNow() - from));
   return (
-    <time dateTime={new Date(from).toISOString()} title={instant(from)}>
+    <time dateTime={new Date(from).toISOString()} title={formatTimestamp(from)}>
       {text}
     </time>
   );
 }
 
-export function When({ at }: { at: number | string }) {
+export function Timestamp({ at }: { at: number | string }) {
   const from = typeof at === 'string' ? Date.parse(at) : at;
   return (
-    <time dateTime={new Date(from).toISOString()} title={instant(from)}>
-      {clock(from, present())}
+    <time dateTime={new Date(from).toISOString()} title={formatTimestamp(from)}>
+      {clock(from, serverNow())}
     </time>
   );
 }

@@ -2,27 +2,27 @@ import { useEffect, useState } from 'preact/hooks';
 import { get } from '../api/client';
 import type { ExecutionSummary, Page } from '../api/types';
 
-/** The texts of executions, by id. They never change, so each is asked for once. */
+/** Caches the text of each execution by ID. The text never changes, so it is fetched once. */
 const known = new Map<string, string>();
 const KNOWN_MAX = 5000;
-const AT_ONCE = 50;
+const BATCH_SIZE = 50;
 
-/** The texts of executions that are known by their ids alone. */
+/** Loads the text of executions for which only the ID is known. */
 export function useTitles(ids: readonly string[]): ReadonlyMap<string, string> {
-  const [, draw] = useState(0);
-  const missing = [...new Set(ids)].filter((id) => !known.has(id)).slice(0, AT_ONCE);
+  const [, rerender] = useState(0);
+  const missing = [...new Set(ids)].filter((id) => !known.has(id)).slice(0, BATCH_SIZE);
   const key = missing.join();
   useEffect(() => {
     if (!key) return;
     const control = new AbortController();
     const executionId = key.split(',');
-    get<Page<ExecutionSummary>>('/v1/executions', { executionId, limit: AT_ONCE }, control.signal).then(
+    get<Page<ExecutionSummary>>('/v1/executions', { executionId, limit: BATCH_SIZE }, control.signal).then(
       ({ items }) => {
         if (known.size > KNOWN_MAX) known.clear();
-        // Those that are not found are not asked for again.
+        // Cache missing executions too, so that they are not requested again.
         for (const id of executionId) known.set(id, id);
         for (const { executionId: id, text } of items) if (text) known.set(id, text);
-        draw((count) => count + 1);
+        rerender((count) => count + 1);
       },
       () => undefined,
     );

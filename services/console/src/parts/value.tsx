@@ -1,24 +1,24 @@
 import { useState } from 'preact/hooks';
-import { Digits, type Json, type Members, printJson } from '../api/json';
-import { Said } from './said';
+import { ExactNumber, type Json, type JsonObject, printJson } from '../api/json';
+import { UntrustedText } from './untrusted-text';
 
-/** The items of a list or an object that are shown at once. */
+/** The number of list items or object fields displayed initially. */
 const ITEMS = 40;
 
 /**
- * What may stand in the place of a value: in a plan also outputs of other steps, in the inputs that a worker
- * gets only secrets, and in plain data nothing.
+ * Determines which references a value can contain: secrets and other steps' outputs in a plan, only secrets
+ * in the inputs sent to a worker, and none in plain data.
  */
 type Form = 'planned' | 'known' | 'data';
 
-/** A value of JSON, for people: names on the left, values on the right, and every digit. */
+/** Displays a JSON value with names on the left and values on the right, preserving every digit. */
 export function Value({ value, form = 'known' }: { value: Json | undefined; form?: Form }) {
-  if (value === undefined) return <span class="quiet">not known</span>;
+  if (value === undefined) return <span class="quiet">unknown</span>;
   if (value === null || typeof value === 'boolean') return <span class="value-word">{String(value)}</span>;
-  if (typeof value === 'number' || value instanceof Digits)
+  if (typeof value === 'number' || value instanceof ExactNumber)
     return <span class="value-number">{String(value)}</span>;
   if (typeof value === 'string') {
-    return value === '' ? <span class="quiet">empty text</span> : <Said text={value} />;
+    return value === '' ? <span class="quiet">empty string</span> : <UntrustedText text={value} />;
   }
   if (Array.isArray(value)) {
     if (value.length === 0) return <span class="quiet">empty list</span>;
@@ -27,11 +27,15 @@ export function Value({ value, form = 'known' }: { value: Json | undefined; form
   const reference = bound(value, form);
   if (reference) return reference;
   const entries = Object.entries(value);
-  return entries.length === 0 ? <span class="quiet">nothing</span> : <Items entries={entries} form={form} />;
+  return entries.length === 0 ? (
+    <span class="quiet">empty object</span>
+  ) : (
+    <Items entries={entries} form={form} />
+  );
 }
 
-/** Inputs that are not known yet name the place that they will come from. */
-function bound(value: Members, form: Form) {
+/** Renders an unresolved input as a reference to its source. */
+function bound(value: JsonObject, form: Form) {
   const names = Object.keys(value).filter((name) => name !== 'default');
   const [name = ''] = names;
   const target = value[name];
@@ -92,11 +96,11 @@ function Items({ entries, form, isList }: { entries: [string, Json][]; form: For
   );
 }
 
-/** The value as it was sent, to be read or copied. */
+/** Displays a value as raw JSON, for reading or copying. */
 export function Raw({ value }: { value: Json }) {
   return (
     <pre class="raw" tabIndex={0}>
-      <Said text={printJson(value)} length={20_000} />
+      <UntrustedText text={printJson(value)} length={20_000} />
     </pre>
   );
 }

@@ -1,8 +1,8 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { get, Problem } from '../api/client';
-import { reached, useFeed } from '../api/shared';
+import { ApiError, get } from '../api/client';
+import { feedPosition, useFeed } from '../api/shared-feed';
 import type { TraceEntry } from '../api/types';
-import { type Moment, momentOf, momentOfFeed } from '../model/history';
+import { fromFeedEvent, fromTraceEntry, type HistoryEvent } from '../model/history';
 import { useThrottled } from './load';
 
 interface Trace {
@@ -10,37 +10,41 @@ interface Trace {
   nextAfter?: number | null;
 }
 
-/** The events that are asked for at once. An execution has at most 10,000. */
+/** The number of events per request. An execution has at most 10,000. */
 const PAGE = 500;
 
 export interface History {
-  moments: readonly Moment[];
-  /** False until all events that are stored have been read. */
-  isWhole: boolean;
+  events: readonly HistoryEvent[];
+  /** False until all stored events have been read. */
+  isComplete: boolean;
   error: unknown;
   reload: () => void;
 }
 
-/** The events of an execution: those that are stored, page by page, and then new ones as they come. */
+/** Loads the stored events of an execution page by page, then appends new events as they arrive. */
 export function useHistory(id: string, changed: () => void): History {
-  const [shown, show] = useState<Omit<History, 'reload'>>({ moments: [], isWhole: false, error: undefined });
-  /** Everything that is known. It is drawn a little later, so that many events make one change. */
-  const known = useRef<Moment[]>([]);
+  const [shown, show] = useState<Omit<History, 'reload'>>({
+    events: [],
+    isComplete: false,
+    error: undefined,
+  });
+  /** All known events. Rendering is throttled, so that a burst of events causes one update. */
+  const known = useRef<HistoryEvent[]>([]);
   const reading = useRef<AbortController | undefined>(undefined);
   const isBehind = useRef(false);
   const hidesPayloads = useRef(false);
   const changedSoon = useThrottled(changed, 1000);
-  const draw = useThrottled(() => show((before) => ({ ...before, moments: [...known.current] })), 60);
+  const rerender = useThrottled(() => show((before) => ({ ...before, events: [...known.current] })), 60);
 
   const page = async (after: number, signal: AbortSignal): Promise<Trace> => {
     const path = `/v1/executions/${id}/trace`;
-    const query = { after, limit: PAGE, atLeast: reached() };
+    const query = { after, limit: PAGE, atLeast: feedPosition() };
     if (!hidesPayloads.current) {
       try {
         return await get<Trace>(path, { ...query, includePayloads: true }, signal);
       } catch (error) {
-        if (!(error instanceof Problem) || error.status !== 403) throw error;
-        // Who may not see payloads still sees what happened.
+        if (!(error instanceof ApiError) || error.status !== 403) throw error;
+        // Users without access to payloads can still see the events.
         hidesPayloads.current = true;
       }
     }
@@ -59,16 +63,16 @@ export function useHistory(id: string, changed: () => void): History {
         while (after !== null && after !== undefined) {
           const { entries, nextAfter } = await page(after, control.signal);
           if (control.signal.aborted) return;
-          known.current.push(...entries.map(momentOf));
-          show({ moments: [...known.current], isWhole: !nextAfter, error: undefined });
+          known.current.push(...entries.map(fromTraceEntry));
+          show({ events: [...known.current], isComplete: !nextAfter, error: undefined });
           after = nextAfter;
         }
       }
     } catch (error) {
       if (control.signal.aborted) return;
-      // Who may see no events sees what the execution itself tells.
-      const isHidden = error instanceof Problem && error.status === 403;
-      show((before) => ({ ...before, isWhole: true, error: isHidden ? undefined : error }));
+      // Users without access to events see the execution record instead.
+      const isHidden = error instanceof ApiError && error.status === 403;
+      show((before) => ({ ...before, isComplete: true, error: isHidden ? undefined : error }));
     } finally {
       if (reading.current === control) reading.current = undefined;
     }
@@ -80,7 +84,7 @@ export function useHistory(id: string, changed: () => void): History {
   }, []);
 
   useFeed({
-    take: (events) => {
+    onEvents: (events) => {
       const own = events.filter(({ correlationid }) => correlationid === id);
       if (own.length === 0) return;
       changedSoon();
@@ -92,9 +96,9 @@ export function useHistory(id: string, changed: () => void): History {
           read();
           return;
         }
-        known.current.push(momentOfFeed(event, last?.status ?? 'received'));
+        known.current.push(fromFeedEvent(event, last?.status ?? 'received'));
       }
-      draw();
+      rerender();
     },
     restart: () => {
       read();

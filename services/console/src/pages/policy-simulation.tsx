@@ -1,53 +1,53 @@
 import { useRef, useState } from 'preact/hooks';
-import { get, Problem, request, wordsOf } from '../api/client';
+import { ApiError, errorMessage, get, request } from '../api/client';
 import { type Json, printJson } from '../api/json';
-import type { Bundle, ChangedVerdict, Finding, Ruling, Simulation } from '../api/types';
-import { RISK } from '../model/words';
+import type { Bundle, ChangedVerdict, Finding, Simulation, StepVerdict } from '../api/types';
+import { RISK } from '../model/labels';
 import { highlighted } from '../parts/cedar';
-import { Empty, Trouble, useLoad, Waiting } from '../parts/load';
-import { Message } from '../parts/said';
-import { When } from '../parts/time';
+import { EmptyState, ErrorState, Skeleton, useLoad } from '../parts/load';
+import { Timestamp } from '../parts/time';
 import { useTitles } from '../parts/titles';
+import { Message } from '../parts/untrusted-text';
 import { useLocation, withQuery } from '../router';
 
-/** Executions that are judged in one request. */
+/** The number of executions evaluated per request. */
 const PAGE = 100;
 const DEPTHS = [100, 1000, 10_000];
 
-const VERDICTS: Record<Ruling['verdict'], string> = {
-  autonomous: 'runs by itself',
-  assist: 'needs people',
-  blocked: 'is blocked',
+const VERDICTS: Record<StepVerdict['verdict'], string> = {
+  autonomous: 'runs automatically',
+  assist: 'requires approval',
+  blocked: 'blocked',
 };
 
 interface Outcome extends Omit<Simulation, 'hash' | 'nextCursor'> {
-  isOver: boolean;
+  isFinished: boolean;
 }
 
-const NOTHING: Outcome = { judged: 0, provisional: 0, changed: [], notJudged: [], isOver: false };
+const EMPTY_OUTCOME: Outcome = { judged: 0, provisional: 0, changed: [], notJudged: [], isFinished: false };
 
-/** The verdicts of a changed policy on everything that was asked so far. Nothing is decided by it. */
-export function WhatIf() {
+/** Simulates an edited policy against past executions. The results have no effect on any execution. */
+export function PolicySimulation() {
   const url = useLocation();
   const hash = url.searchParams.get('bundle');
   const { value, error, reload } = useLoad(`what if ${hash}`, (signal) =>
     get<{ bundle: Bundle }>(hash ? `/v1/policies/${hash}` : '/v1/policy.get', {}, signal),
   );
-  if (error) return <Trouble error={error} retry={reload} />;
+  if (error) return <ErrorState error={error} retry={reload} />;
   return (
     <>
       <div class="page-head">
-        <h1>What if the policy were different?</h1>
+        <h1>Policy simulation</h1>
         <a class="button" href={withQuery(url, { try: null, file: null })}>
-          Back to the policies
+          Back to policies
         </a>
       </div>
-      {value ? <Try key={hash} bundle={value.bundle} /> : <Waiting />}
+      {value ? <Simulator key={hash} bundle={value.bundle} /> : <Skeleton />}
     </>
   );
 }
 
-function Try({ bundle }: { bundle: Bundle }) {
+function Simulator({ bundle }: { bundle: Bundle }) {
   const [policies, setPolicies] = useState(bundle.policies ?? {});
   const [thresholds, setThresholds] = useState<Record<string, string>>(
     Object.fromEntries(Object.entries(bundle.thresholds ?? {}).map(([name, value]) => [name, String(value)])),
@@ -55,20 +55,20 @@ function Try({ bundle }: { bundle: Bundle }) {
   const [chosen, choose] = useState(Object.keys(policies)[0] ?? '');
   const [depth, setDepth] = useState(DEPTHS[0] ?? PAGE);
   const [outcome, setOutcome] = useState<Outcome>();
-  const [trouble, setTrouble] = useState<{ words: string; findings: Finding[] }>();
+  const [failure, setFailure] = useState<{ message: string; findings: Finding[] }>();
   const running = useRef<AbortController | undefined>(undefined);
   const original = bundle.policies ?? {};
   const edited = Object.keys(policies).filter((name) => policies[name] !== original[name]);
-  const isBusy = outcome !== undefined && !outcome.isOver;
+  const isBusy = outcome !== undefined && !outcome.isFinished;
 
-  const judge = async () => {
+  const simulate = async () => {
     running.current?.abort();
     const control = new AbortController();
     running.current = control;
-    setTrouble(undefined);
-    let sum = NOTHING;
+    setFailure(undefined);
+    let sum = EMPTY_OUTCOME;
     setOutcome(sum);
-    // Thresholds keep every digit, so they are written as they were typed.
+    // Thresholds are serialized exactly as typed, to preserve every digit.
     const numbers = Object.entries(thresholds).map(
       ([name, value]) => `${JSON.stringify(name)}:${value || 0}`,
     );
@@ -85,26 +85,26 @@ function Try({ bundle }: { bundle: Bundle }) {
           provisional: sum.provisional + page.provisional,
           changed: [...sum.changed, ...page.changed],
           notJudged: [...sum.notJudged, ...page.notJudged],
-          isOver: false,
+          isFinished: false,
         };
         setOutcome(sum);
         cursor = page.nextCursor;
       } while (cursor && sum.judged + sum.notJudged.length < depth);
-      setOutcome({ ...sum, isOver: true });
+      setOutcome({ ...sum, isFinished: true });
     } catch (error) {
       if (control.signal.aborted) return;
       setOutcome(undefined);
-      setTrouble({ words: wordsOf(error), findings: error instanceof Problem ? error.findings : [] });
+      setFailure({ message: errorMessage(error), findings: error instanceof ApiError ? error.findings : [] });
     }
   };
   const stop = () => {
     running.current?.abort();
-    setOutcome((before) => before && { ...before, isOver: true });
+    setOutcome((before) => before && { ...before, isFinished: true });
   };
 
   return (
     <div class="try">
-      <section aria-label="The candidate" class="bundle">
+      <section aria-label="Candidate policy" class="bundle">
         {Object.keys(thresholds).length > 0 && (
           <div class="thresholds">
             {Object.entries(thresholds).map(([name, value]) => (
@@ -133,7 +133,7 @@ function Try({ bundle }: { bundle: Bundle }) {
               onClick={() => choose(name)}
             >
               {name}
-              {edited.includes(name) && <i title="Changed" />}
+              {edited.includes(name) && <i title="Modified" />}
             </button>
           ))}
         </nav>
@@ -142,17 +142,17 @@ function Try({ bundle }: { bundle: Bundle }) {
             <code>{highlighted(`${policies[chosen] ?? ''}\n`)}</code>
           </pre>
           <textarea
-            aria-label={`The text of ${chosen}`}
+            aria-label={`Source of ${chosen}`}
             spellcheck={false}
             value={policies[chosen] ?? ''}
             onInput={(event) => setPolicies({ ...policies, [chosen]: event.currentTarget.value })}
           />
         </div>
       </section>
-      <section class="outcome" aria-label="What would change">
+      <section class="outcome" aria-label="Simulation results">
         <div class="outcome-ask">
           <label>
-            Judge again the last{' '}
+            Recent executions to evaluate{' '}
             <select value={depth} onChange={(event) => setDepth(Number(event.currentTarget.value))}>
               {DEPTHS.map((count) => (
                 <option key={count} value={count}>
@@ -163,22 +163,22 @@ function Try({ bundle }: { bundle: Bundle }) {
           </label>
           {isBusy ? (
             <button type="button" onClick={stop}>
-              Stop
+              Stop simulation
             </button>
           ) : (
-            <button type="button" class="main" onClick={judge}>
-              Judge history
+            <button type="button" class="main" onClick={simulate}>
+              Run simulation
             </button>
           )}
         </div>
-        {trouble && (
-          <div class="trouble" role="alert">
-            <strong>This policy cannot judge</strong>
+        {failure && (
+          <div class="error-state" role="alert">
+            <strong>Simulation failed</strong>
             <p>
-              <Message text={trouble.words} />
+              <Message text={failure.message} />
             </p>
             <ul>
-              {trouble.findings.map((finding) => (
+              {failure.findings.map((finding) => (
                 <li key={`${finding.path} ${finding.message}`}>
                   <code>{finding.path}</code> <Message text={finding.message} />
                 </li>
@@ -186,11 +186,11 @@ function Try({ bundle }: { bundle: Bundle }) {
             </ul>
           </div>
         )}
-        {!outcome && !trouble && (
-          <Empty title="Change the text, and judge again">
-            Every plan on record is judged by your version, from the facts of its time. Nothing is decided by
-            it, and nothing is stored.
-          </Empty>
+        {!outcome && !failure && (
+          <EmptyState title="Edit the policy, then run a simulation">
+            Your version is evaluated against each recorded plan, using the facts recorded at the time. The
+            simulation affects no executions and stores nothing.
+          </EmptyState>
         )}
         {outcome && <Changes outcome={outcome} />}
       </section>
@@ -202,37 +202,37 @@ const SHOWN = 50;
 
 function Changes({ outcome }: { outcome: Outcome }) {
   const [count, setCount] = useState(SHOWN);
-  const { judged, provisional, changed, notJudged, isOver } = outcome;
+  const { judged, provisional, changed, notJudged, isFinished } = outcome;
   const looser = changed.filter(({ change }) => change === 'looser');
-  // What would no longer be stopped matters most.
+  // List less strict verdicts first, because they matter most.
   const sorted = [...looser, ...changed.filter(({ change }) => change !== 'looser')];
   const shown = sorted.slice(0, count);
   const titles = useTitles(shown.map(({ executionId }) => executionId));
-  const words = (value: number) => value.toLocaleString('en');
+  const format = (value: number) => value.toLocaleString('en');
   return (
     <>
       <dl class="tally" aria-live="polite">
         <div>
-          <dt>{isOver ? 'Judged again' : 'Judging…'}</dt>
-          <dd>{words(judged)}</dd>
+          <dt>{isFinished ? 'Evaluated' : 'Evaluating…'}</dt>
+          <dd>{format(judged)}</dd>
         </div>
         <div class={looser.length > 0 ? 'tally-looser' : undefined}>
           <dt>Less strict</dt>
-          <dd>{words(looser.length)}</dd>
+          <dd>{format(looser.length)}</dd>
         </div>
         <div>
           <dt>Stricter</dt>
-          <dd>{words(changed.length - looser.length)}</dd>
+          <dd>{format(changed.length - looser.length)}</dd>
         </div>
         <div>
-          <dt>The same</dt>
-          <dd>{words(judged - changed.length)}</dd>
+          <dt>Unchanged</dt>
+          <dd>{format(judged - changed.length)}</dd>
         </div>
       </dl>
-      {isOver && changed.length === 0 && judged > 0 && (
-        <Empty title="Nothing would change">All of them would be told the same.</Empty>
+      {isFinished && changed.length === 0 && judged > 0 && (
+        <EmptyState title="No changes">Every execution would get the same verdict.</EmptyState>
       )}
-      {isOver && judged === 0 && <Empty title="There is nothing to judge yet" />}
+      {isFinished && judged === 0 && <EmptyState title="No executions to evaluate yet" />}
       <ul class="changes">
         {shown.map((one) => (
           <Change key={one.executionId} change={one} title={titles.get(one.executionId)} />
@@ -240,18 +240,18 @@ function Changes({ outcome }: { outcome: Outcome }) {
       </ul>
       {sorted.length > count && (
         <button type="button" class="more" onClick={() => setCount(count + SHOWN)}>
-          Show more of {words(sorted.length)}
+          Show more ({format(sorted.length)} total)
         </button>
       )}
-      {provisional > 0 && isOver && (
+      {provisional > 0 && isFinished && (
         <p class="quiet">
-          {words(provisional)} of them have steps whose inputs were never known. Such steps may come out
-          stricter.
+          {format(provisional)} of these executions have steps whose inputs were never resolved. Those steps
+          could get a stricter verdict.
         </p>
       )}
       {notJudged.length > 0 && (
         <details>
-          <summary>{words(notJudged.length)} could not be judged</summary>
+          <summary>{format(notJudged.length)} could not be evaluated</summary>
           <ul class="reasons">
             {[...new Set(notJudged.map(({ reason }) => reason))].map((reason) => (
               <li key={reason}>
@@ -271,7 +271,7 @@ function Change({ change, title }: { change: ChangedVerdict; title: string | und
     <li class={`change-${change.change}`}>
       <a href={`/executions/${change.executionId}`}>{title ?? change.executionId}</a>
       <small>
-        <When at={change.createdAt} />
+        <Timestamp at={change.createdAt} />
       </small>
       {steps.slice(0, 5).map(([id, { was, now }]) => (
         <p key={id}>

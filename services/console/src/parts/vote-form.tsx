@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import type { ApprovalSummary } from '../api/types';
 import { type Choice, type Outcome, vote } from '../model/votes';
 
-/** A note outlives a sign-in or a reload of the page. */
+/** Keeps a draft note across a sign-in or a page reload. */
 function useNote(id: string): [string, (text: string) => void] {
   const name = `note ${id}`;
   const [note, setNote] = useState(() => sessionStorage.getItem(name) ?? '');
@@ -17,27 +17,27 @@ function useNote(id: string): [string, (text: string) => void] {
   ];
 }
 
-interface BallotProps {
+interface Props {
   item: ApprovalSummary;
-  setFate: (id: string, fate: Outcome) => void;
-  again: () => void;
+  onOutcome: (id: string, outcome: Outcome) => void;
+  refresh: () => void;
   canApprove: boolean;
   /** Additional actions, displayed until the viewer chooses a vote. */
   children?: ComponentChildren;
 }
 
-/** Two steps to a vote, so that no slip of the hand is one. */
-export function Ballot({ item, canApprove, setFate, again, children }: BallotProps) {
+/** Casts a vote. It requires a confirmation, to prevent accidental votes. */
+export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Props) {
   const id = item.approval.blockId;
   const [note, setNote] = useNote(id);
   const [choice, setChoice] = useState<Choice>();
-  const [trouble, setTrouble] = useState('');
+  const [failure, setFailure] = useState('');
   const [isBusy, setBusy] = useState(false);
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => field.current?.focus(), [choice]);
   if (!choice) {
     return (
-      <div class="ballot">
+      <div class="vote-form">
         {canApprove && (
           <button type="button" class="approve" data-key="a" onClick={() => setChoice('approve')}>
             Approve
@@ -54,21 +54,21 @@ export function Ballot({ item, canApprove, setFate, again, children }: BallotPro
     event.preventDefault();
     if (isBusy) return;
     setBusy(true);
-    setTrouble('');
+    setFailure('');
     const outcome = await vote(item, choice, note);
     setBusy(false);
     if (outcome.kind === 'refused') {
-      setTrouble(outcome.words);
+      setFailure(outcome.message);
       return;
     }
     setNote('');
-    setFate(id, outcome);
-    again();
+    onOutcome(id, outcome);
+    refresh();
   };
   const isApproval = choice === 'approve';
   return (
     <form
-      class="ballot"
+      class="vote-form"
       onSubmit={send}
       onKeyDown={(event) => event.key === 'Escape' && setChoice(undefined)}
     >
@@ -77,17 +77,17 @@ export function Ballot({ item, canApprove, setFate, again, children }: BallotPro
         value={note}
         maxLength={1000}
         aria-label={isApproval ? 'Note' : 'Reason'}
-        placeholder={isApproval ? 'A note, if you like' : 'Why not?'}
+        placeholder={isApproval ? 'Note (optional)' : 'Reason for rejection'}
         required={!isApproval}
         onInput={(event) => setNote(event.currentTarget.value)}
       />
       <button type="submit" class={choice} disabled={isBusy || (!isApproval && !note.trim())}>
-        {isBusy ? 'Sending…' : isApproval ? 'Approve exactly this' : 'Reject, and end the run'}
+        {isBusy ? 'Submitting…' : isApproval ? 'Confirm approval' : 'Reject and stop run'}
       </button>
       <button type="button" class="plain" onClick={() => setChoice(undefined)}>
         Back
       </button>
-      {trouble && <p role="alert">{trouble}</p>}
+      {failure && <p role="alert">{failure}</p>}
     </form>
   );
 }

@@ -1,83 +1,83 @@
 import { memo } from 'preact/compat';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { type Axis, axisOf } from '../model/axis';
-import { isTold, type Moment, type Span, type State, type StepState } from '../model/history';
+import { type HistoryEvent, isVisibleStep, type Span, type State, type StepState } from '../model/history';
+import { actionName, describeEvent, eventTone, stepLabel, type Tone } from '../model/labels';
+import { layoutGraph, ordered, reduced, type Line as Track } from '../model/plan-graph';
 import { duration } from '../model/time';
-import { ordered, reduced, type Line as Track, tracksOf } from '../model/tracks';
-import { actionName, eventTone, happening, stepStanding, type Tone } from '../model/words';
 import { setQuery } from '../router';
-import { Signal, SignalShape } from './signal';
+import { StatusIcon, StatusShape } from './status-icon';
 
-/** The width of a lane, and what all of them may take: many lanes are narrower. */
+/** The width of one lane, and the maximum total width. Lanes shrink when there are many. */
 const LANE = 20;
 const LANES = 170;
 const LANES_ON_PHONES = 96;
 const ROW = 46;
 const ROW_ON_PHONES = 68;
-/** Longer plans have lower rows, and scroll by themselves, so that the events below stay near. */
+/** Longer plans use shorter rows and their own scroll area, so that the event list stays close. */
 const LONG = 30;
 const ROW_OF_LONG = 30;
 const NONE: Span[] = [];
-/** Step 2 comes before step 10. */
+/** Natural sort order: step 2 comes before step 10. */
 const BY_NAME = new Intl.Collator('en', { numeric: true });
 
-/** When a step first did something. */
-const begun = (step: StepState) => step.spans[0]?.from ?? Number.POSITIVE_INFINITY;
+/** Returns the time of a step's first activity. */
+const startOf = (step: StepState) => step.spans[0]?.from ?? Number.POSITIVE_INFINITY;
 
 interface Props {
-  /** The state that is shown, and the latest one. */
+  /** The displayed state, and the latest state. */
   state: State;
   latest: State;
-  moments: readonly Moment[];
-  /** Until when the time axis goes. */
+  events: readonly HistoryEvent[];
+  /** The end of the time axis. */
   end: number;
   version: number;
   choose: (version: number) => void;
   chosen: string | undefined;
 }
 
-/** The plan as tracks, the time of each step beside it, and the slider over both. */
-export function TrackMap({ state, latest, moments, end, version, choose, chosen }: Props) {
+/** The plan graph, with a timeline for each step and the history slider above both. */
+export function PlanTimeline({ state, latest, events, end, version, choose, chosen }: Props) {
   const isPhone = useMedia('(max-width: 700px)');
-  const told = [...latest.steps.values()].filter(isTold);
-  const isLong = told.length > LONG;
+  const visible = [...latest.steps.values()].filter(isVisibleStep);
+  const isLong = visible.length > LONG;
   const row = isPhone ? ROW_ON_PHONES : isLong ? ROW_OF_LONG : ROW;
-  const shape = told.map(({ id, needs }) => `${id}<${needs}`).join();
+  const shape = visible.map(({ id, needs }) => `${id}<${needs}`).join();
   const { steps, tracks } = useMemo(() => {
-    const byName = told.sort((a, b) => BY_NAME.compare(a.id, b.id));
-    const back = byName.filter((step) => step.undoes).sort((a, b) => begun(a) - begun(b));
-    const steps = [...ordered(byName.filter((step) => !step.undoes)), ...back];
-    return { steps, tracks: tracksOf(reduced(steps)) };
+    const byName = visible.sort((a, b) => BY_NAME.compare(a.id, b.id));
+    const compensations = byName.filter((step) => step.undoes).sort((a, b) => startOf(a) - startOf(b));
+    const steps = [...ordered(byName.filter((step) => !step.undoes)), ...compensations];
+    return { steps, tracks: layoutGraph(reduced(steps)) };
   }, [shape]);
   const axis = useMemo(
     () =>
       axisOf(
-        moments.map(({ at }) => at),
+        events.map(({ at }) => at),
         end,
       ),
-    [moments, end],
+    [events, end],
   );
   const index = Math.max(
     0,
-    moments.findIndex((moment) => moment.version === version),
+    events.findIndex((entry) => entry.version === version),
   );
-  const head = version === moments.at(-1)?.version ? 1 : (axis.places[index] ?? 1);
+  const head = version === events.at(-1)?.version ? 1 : (axis.places[index] ?? 1);
   const toneOf = (id: string): Tone => {
     const found = state.steps.get(id);
-    return found ? stepStanding(found).tone : 'idle';
+    return found ? stepLabel(found).tone : 'idle';
   };
   const lane = Math.min(LANE, (isPhone ? LANES_ON_PHONES : LANES) / tracks.lanes);
   const xOf = (at: number) => 15 + at * lane;
   const width = tracks.lanes * lane + 12;
-  const sign = Math.max(10, Math.min(18, lane * 1.1));
+  const iconSize = Math.max(10, Math.min(18, lane * 1.1));
   return (
     <div class={isLong ? 'map map-long' : 'map'} style={{ '--lanes': `${width}px`, '--row': `${row}px` }}>
       <div class="map-head">
         <p>
-          {steps.length === 1 ? 'One step' : `${steps.length} steps`}
-          <small>{duration(end - (moments[0]?.at ?? end))} in all</small>
+          {steps.length === 1 ? '1 step' : `${steps.length} steps`}
+          <small>{duration(end - (events[0]?.at ?? end))} total</small>
         </p>
-        <Slider {...{ axis, moments, index, choose, head }} />
+        <Slider {...{ axis, events, index, choose, head }} />
       </div>
       <div class="map-body">
         <svg class="tracks" width={width} height={steps.length * row} aria-hidden="true">
@@ -88,24 +88,24 @@ export function TrackMap({ state, latest, moments, end, version, choose, chosen 
               d={pathOf(line, row, xOf)}
             />
           ))}
-          {tracks.stops.map(({ id, row: at, lane }) => (
-            <StopSign key={id} x={xOf(lane)} y={(at + 0.5) * row} tone={toneOf(id)} size={sign} />
+          {tracks.nodes.map(({ id, row: at, lane }) => (
+            <NodeIcon key={id} x={xOf(lane)} y={(at + 0.5) * row} tone={toneOf(id)} size={iconSize} />
           ))}
         </svg>
         <ol>
           {steps.map(({ id, uses, action }) => {
             const step = latest.steps.get(id);
             const spans = step?.spans ?? NONE;
-            const isGoingOn = spans.length > 0 && spans.at(-1)?.to === undefined;
+            const isOngoing = spans.length > 0 && spans.at(-1)?.to === undefined;
             return (
               <StepRow
                 key={id}
                 id={id}
                 uses={actionName(uses, action)}
-                {...stepStanding(state.steps.get(id) ?? { status: 'pending' })}
+                {...stepLabel(state.steps.get(id) ?? { status: 'pending' })}
                 spans={spans}
                 axis={axis}
-                end={isGoingOn ? end : 0}
+                end={isOngoing ? end : 0}
                 isChosen={id === chosen}
               />
             );
@@ -120,7 +120,7 @@ export function TrackMap({ state, latest, moments, end, version, choose, chosen 
   );
 }
 
-/** Lines leave and reach a stop from the side if they change lanes, so that they cross at right angles. */
+/** A line that changes lanes leaves and enters a node from the side, so that lines cross at right angles. */
 function pathOf({ from, to, lane }: Track, row: number, xOf: (lane: number) => number): string {
   const [x1, x, x2] = [xOf(from.lane), xOf(lane), xOf(to.lane)];
   const [y1, y2] = [(from.row + 0.5) * row, (to.row + 0.5) * row];
@@ -131,20 +131,20 @@ function pathOf({ from, to, lane }: Track, row: number, xOf: (lane: number) => n
   return `M${x1} ${y1}${start}${end}`;
 }
 
-const StopSign = memo(({ x, y, tone, size }: { x: number; y: number; tone: Tone; size: number }) => (
+const NodeIcon = memo(({ x, y, tone, size }: { x: number; y: number; tone: Tone; size: number }) => (
   <g
     class={`signal stop tone-${tone}`}
     transform={`translate(${x - size / 2} ${y - size / 2}) scale(${size / 16})`}
   >
     <circle class="stop-edge" cx="8" cy="8" r="9.5" />
-    <SignalShape tone={tone} />
+    <StatusShape tone={tone} />
   </g>
 ));
 
 interface StepRowProps {
   id: string;
   uses: string;
-  word: string;
+  label: string;
   tone: Tone;
   spans: Span[];
   axis: Axis;
@@ -152,8 +152,8 @@ interface StepRowProps {
   isChosen: boolean;
 }
 
-/** Plans have up to 256 of these, so they are drawn again only when they change. */
-const StepRow = memo(({ id, uses, word, tone, spans, axis, end, isChosen }: StepRowProps) => {
+/** A plan has up to 256 rows, so each row re-renders only when it changes. */
+const StepRow = memo(({ id, uses, label, tone, spans, axis, end, isChosen }: StepRowProps) => {
   const choose = (event: MouseEvent) => {
     if (event.ctrlKey || event.metaKey || event.shiftKey) return;
     event.preventDefault();
@@ -169,7 +169,7 @@ const StepRow = memo(({ id, uses, word, tone, spans, axis, end, isChosen }: Step
         <b>
           <bdi>{id}</bdi>
         </b>
-        <span class={`word-${tone}`}>{word}</span>
+        <span class={`word-${tone}`}>{label}</span>
         <small>{uses}</small>
       </a>
       <div class="bars">
@@ -182,10 +182,10 @@ const StepRow = memo(({ id, uses, word, tone, spans, axis, end, isChosen }: Step
 });
 
 const KINDS: Record<Span['kind'], string> = {
-  person: 'waited for people',
-  run: 'ran',
-  worker: 'was with its worker',
-  retry: 'waited to try again',
+  person: 'Waited for approval for',
+  run: 'Ran for',
+  worker: 'Waited for the worker for',
+  retry: 'Waited to retry for',
 };
 
 function Bar({ span, axis, end }: { span: Span; axis: Axis; end: number }) {
@@ -193,23 +193,23 @@ function Bar({ span, axis, end }: { span: Span; axis: Axis; end: number }) {
   const [left, right] = [axis.at(from), axis.at(to)];
   const took = duration(to - from);
   const which = attempt && (attempt > 1 || span.isTakeover) ? `, attempt ${attempt}` : '';
-  const words = `${KINDS[kind]} ${took}${which}${span.isTakeover ? ', taken over' : ''}${span.isFailed ? ', and failed' : ''}`;
+  const description = `${KINDS[kind]} ${took}${which}${span.isTakeover ? ', taken over' : ''}${span.isFailed ? ', failed' : ''}`;
   const isOpen = span.to === undefined;
   return (
     <span
       class={`bar bar-${kind}${span.isFailed ? ' bar-failed' : ''}${isOpen ? ' bar-open' : ''}`}
       style={{ left: `${left * 100}%`, width: `${Math.max(0, right - left) * 100}%` }}
-      title={words}
+      title={description}
     >
       {right - left > 0.09 && <span aria-hidden="true">{took}</span>}
-      <span class="unseen-text">{words}. </span>
+      <span class="visually-hidden">{description}. </span>
     </span>
   );
 }
 
 interface SliderProps {
   axis: Axis;
-  moments: readonly Moment[];
+  events: readonly HistoryEvent[];
   index: number;
   head: number;
   choose: (version: number) => void;
@@ -217,22 +217,22 @@ interface SliderProps {
 
 const TONES: Tone[] = ['idle', 'held', 'active', 'done', 'person', 'refused', 'failed'];
 
-function Slider({ axis, moments, index, head, choose }: SliderProps) {
+function Slider({ axis, events, index, head, choose }: SliderProps) {
   const rail = useRef<HTMLDivElement>(null);
   const pick = (at: number) => {
-    const moment = moments[Math.min(moments.length - 1, Math.max(0, at))];
-    if (moment) choose(moment.version);
+    const entry = events[Math.min(events.length - 1, Math.max(0, at))];
+    if (entry) choose(entry.version);
   };
   const point = (event: PointerEvent) => {
     if (event.buttons !== 1 || !rail.current) return;
     const box = rail.current.getBoundingClientRect();
     const place = (event.clientX - box.left) / box.width;
-    pick(place > 0.995 ? moments.length - 1 : axis.nearest(Math.max(0, place)));
+    pick(place > 0.995 ? events.length - 1 : axis.nearest(Math.max(0, place)));
   };
   const ticks = useMemo(() => {
     const paths = new Map<Tone, string>();
-    moments.forEach((moment, at) => {
-      const tone = eventTone(moment);
+    events.forEach((entry, at) => {
+      const tone = eventTone(entry);
       const x = ((axis.places[at] ?? 0) * 1000).toFixed(1);
       paths.set(
         tone,
@@ -240,10 +240,10 @@ function Slider({ axis, moments, index, head, choose }: SliderProps) {
       );
     });
     return paths;
-  }, [moments, axis]);
-  const moment = moments[index];
-  if (!moment) return null;
-  const words = `${moment.stepId ? `${moment.stepId}: ` : ''}${happening(moment)}`;
+  }, [events, axis]);
+  const entry = events[index];
+  if (!entry) return null;
+  const description = `${entry.stepId ? `${entry.stepId}: ` : ''}${describeEvent(entry)}`;
   return (
     <div class="slider">
       <div
@@ -260,10 +260,10 @@ function Slider({ axis, moments, index, head, choose }: SliderProps) {
         <input
           type="range"
           min={0}
-          max={moments.length - 1}
+          max={events.length - 1}
           value={index}
-          aria-label="Moment in the history"
-          aria-valuetext={`Event ${index + 1} of ${moments.length}. ${words}`}
+          aria-label="Position in event history"
+          aria-valuetext={`Event ${index + 1} of ${events.length}. ${description}`}
           onInput={(event) => pick(Number(event.currentTarget.value))}
         />
         <svg viewBox="0 0 1000 20" preserveAspectRatio="none" aria-hidden="true">
@@ -279,21 +279,21 @@ function Slider({ axis, moments, index, head, choose }: SliderProps) {
 
 export function useMedia(query: string): boolean {
   const [media] = useState(() => matchMedia(query));
-  const [isSo, set] = useState(media.matches);
+  const [matches, set] = useState(media.matches);
   useEffect(() => {
     const change = () => set(media.matches);
     media.addEventListener('change', change);
     return () => media.removeEventListener('change', change);
   }, [media]);
-  return isSo;
+  return matches;
 }
 
-/** The sign and the words of a state. */
-export function Standing({ tone, word }: { tone: Tone; word: string }) {
+/** A status icon with its label. */
+export function StatusBadge({ tone, label }: { tone: Tone; label: string }) {
   return (
     <span class="state">
-      <Signal tone={tone} />
-      <span>{word}</span>
+      <StatusIcon tone={tone} />
+      <span>{label}</span>
     </span>
   );
 }

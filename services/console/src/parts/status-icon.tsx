@@ -1,7 +1,7 @@
 import type { DeclaredRisk } from '../api/types';
-import { RISK, type Tone } from '../model/words';
+import { RISK, type Tone } from '../model/labels';
 
-/** The shape inside each sign, so that colour is never all that tells them apart. */
+/** The shape inside each icon, so that color is never the only distinction. */
 const SHAPES: Record<Tone, string> = {
   person: 'M8 4.1a1.9 1.9 0 1 1 0 3.8a1.9 1.9 0 1 1 0-3.8zM4.6 11.7c0-2 1.4-3 3.4-3s3.4 1 3.4 3z',
   active: 'M8 5.2a2.8 2.8 0 1 1 0 5.6a2.8 2.8 0 1 1 0-5.6z',
@@ -12,16 +12,16 @@ const SHAPES: Record<Tone, string> = {
   idle: '',
 };
 
-/** The sign of a state. Words beside it say the same, so screen readers skip it. */
-export function Signal({ tone, size = 16 }: { tone: Tone; size?: number }) {
+/** A status icon. It is hidden from screen readers, because the adjacent text has the same meaning. */
+export function StatusIcon({ tone, size = 16 }: { tone: Tone; size?: number }) {
   return (
     <svg class={`signal tone-${tone}`} width={size} height={size} viewBox="0 0 16 16" aria-hidden="true">
-      <SignalShape tone={tone} />
+      <StatusShape tone={tone} />
     </svg>
   );
 }
 
-export function SignalShape({ tone }: { tone: Tone }) {
+export function StatusShape({ tone }: { tone: Tone }) {
   return (
     <>
       {tone === 'refused' ? (
@@ -44,7 +44,7 @@ export function Risk({
   isShort?: boolean;
 }) {
   if (!tier) return <span class="quiet">–</span>;
-  const words = RISK[tier];
+  const label = RISK[tier];
   return (
     <span class={`risk risk-${tier}`}>
       <svg width="13" height="12" viewBox="0 0 13 12" aria-hidden="true">
@@ -59,7 +59,7 @@ export function Risk({
           />
         ))}
       </svg>
-      {isShort ? words.replace(' risk', '') : words}
+      {isShort ? label.replace(' risk', '') : label}
     </span>
   );
 }

@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest';
 import type { Batch, follow } from '../src/api/feed';
-import { type Means, SharedFeed } from '../src/api/shared';
+import { type BrowserApis, SharedFeed } from '../src/api/shared-feed';
 
 const tick = () => new Promise((resolve) => setTimeout(resolve));
 
-/** A browser with tabs, and a server whose log has one event for each number. */
+/** A fake browser with tabs, and a fake server whose log has one event per position. */
 class World {
   log: string[] = [];
-  channels = new Set<Means['channel']>();
+  channels = new Set<BrowserApis['channel']>();
   waiting: (() => void)[] = [];
   isLocked = false;
-  feeds = new Set<{ at: number; take: (batch: Batch) => void }>();
+  feeds = new Set<{ at: number; onEvents: (batch: Batch) => void }>();
   connections = 0;
 
   append(id: string) {
@@ -18,16 +18,16 @@ class World {
     for (const feed of this.feeds) this.read(feed);
   }
 
-  read(feed: { at: number; take: (batch: Batch) => void }) {
+  read(feed: { at: number; onEvents: (batch: Batch) => void }) {
     const from = `p${feed.at}`;
     const events = this.log.slice(feed.at).map((id) => JSON.stringify({ id }));
     feed.at = this.log.length;
-    if (events.length > 0) feed.take({ from, to: `p${feed.at}`, events });
+    if (events.length > 0) feed.onEvents({ from, to: `p${feed.at}`, events });
   }
 
-  means(): Means {
+  apis(): BrowserApis {
     const { channels } = this;
-    const channel: Means['channel'] = {
+    const channel: BrowserApis['channel'] = {
       onmessage: null,
       postMessage: (data: unknown) => {
         for (const other of [...channels])
@@ -45,12 +45,12 @@ class World {
       this.isLocked = false;
       this.waiting.shift()?.();
     };
-    const connect: typeof follow = (_, { after, take }) => {
+    const connect: typeof follow = (_, { after, onEvents }) => {
       this.connections += 1;
       const at = after === undefined ? this.log.length : Number(after.slice(1));
-      const feed = { at, take };
+      const feed = { at, onEvents };
       queueMicrotask(() => {
-        if (after === undefined) take({ from: undefined, to: `p${at}`, events: [] });
+        if (after === undefined) onEvents({ from: undefined, to: `p${at}`, events: [] });
         this.feeds.add(feed);
         this.read(feed);
       });
@@ -60,10 +60,10 @@ class World {
   }
 
   tab() {
-    const feed = new SharedFeed('feed', this.means());
+    const feed = new SharedFeed('feed', this.apis());
     const seen: string[] = [];
     feed.readers.add({
-      take: (events) => seen.push(...events.map(({ id }) => id)),
+      onEvents: (events) => seen.push(...events.map(({ id }) => id)),
       restart: (position) => seen.push(`from ${position}`),
     });
     return { feed, seen };
@@ -88,7 +88,7 @@ test('a tab that closes hands over without a gap', async () => {
   world.append('a');
   await tick();
   first.feed.close();
-  // Nobody reads while this is written.
+  // No tab is reading the feed when this event is appended.
   world.append('b');
   await tick();
   world.append('c');
@@ -99,7 +99,7 @@ test('a tab that closes hands over without a gap', async () => {
   expect(world.connections).toBe(2);
 });
 
-test('a tab that comes later, or missed something, is told to ask again', async () => {
+test('a tab that opens late or misses events is notified to reload', async () => {
   const world = new World();
   const first = world.tab();
   await tick();

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { go } from '../router';
 import { Dialog } from './dialog';
 
-const PLACES: Record<string, string> = {
+const ROUTES: Record<string, string> = {
   e: '/executions',
   a: '/approvals',
   s: '/skills',
@@ -14,22 +14,22 @@ const PLACES: Record<string, string> = {
 };
 
 const KEYS: [string, string][] = [
-  ['j  k', 'the next or the previous row'],
-  ['Enter', 'open it'],
-  ['x', 'select it'],
-  ['w', 'see what it waits for'],
-  ['a  r', 'approve or reject it, on the approvals page'],
-  ['[  ]', 'the event before or after, on the page of an execution'],
-  ['/', 'search'],
-  ['g e', 'executions'],
-  ['g a', 'approvals'],
-  ['g s', 'skills'],
-  ['g p', 'policies'],
-  ['g i', 'incidents'],
-  ['g c', 'schedules'],
-  ['g l', 'the log'],
-  ['g h', 'health'],
-  ['?', 'this list'],
+  ['j  k', 'Move to the next or previous row'],
+  ['Enter', 'Open the row'],
+  ['x', 'Select the row'],
+  ['w', 'Show status details'],
+  ['a  r', 'Approve or reject (approvals page)'],
+  ['[  ]', 'Previous or next event (execution page)'],
+  ['/', 'Search'],
+  ['g e', 'Go to executions'],
+  ['g a', 'Go to approvals'],
+  ['g s', 'Go to skills'],
+  ['g p', 'Go to policies'],
+  ['g i', 'Go to incidents'],
+  ['g c', 'Go to schedules'],
+  ['g l', 'Go to the log'],
+  ['g h', 'Go to health'],
+  ['?', 'Show keyboard shortcuts'],
 ];
 
 const isTyping = (target: EventTarget | null) =>
@@ -49,7 +49,7 @@ function move(by: number) {
   row?.scrollIntoView({ block: 'nearest' });
 }
 
-/** Clicks the part of the focused row that a key stands for. */
+/** Clicks the element of the focused row that is bound to a key. */
 function press(key: string): boolean {
   const row = document.activeElement?.closest('[data-row]');
   const part = (row ?? document).querySelector<HTMLElement>(`[data-key="${key}"]`);
@@ -59,20 +59,20 @@ function press(key: string): boolean {
 
 const NAME = 'control-plane-keys';
 
-export function Keys() {
-  // People who speak to the computer, or hit keys by chance, can switch them off.
+export function Shortcuts() {
+  // Shortcuts can be disabled, for users who rely on speech input or press keys accidentally.
   const [isOn, setOn] = useState(localStorage.getItem(NAME) !== 'off');
   const [isOpen, open] = useState(false);
   useEffect(() => {
     if (!isOn) return;
-    let isGoing = false;
-    const take = (event: KeyboardEvent) => {
+    let hasGoPrefix = false;
+    const onKeyDown = (event: KeyboardEvent) => {
       if (event.ctrlKey || event.metaKey || event.altKey || isTyping(event.target)) return;
       if (document.querySelector('dialog[open]')) return;
       const { key } = event;
-      const place = isGoing ? PLACES[key] : undefined;
-      isGoing = key === 'g';
-      if (place) go(place);
+      const route = hasGoPrefix ? ROUTES[key] : undefined;
+      hasGoPrefix = key === 'g';
+      if (route) go(route);
       else if (key === '?') open(true);
       else if (key === 'j') move(1);
       else if (key === 'k') move(-1);
@@ -80,8 +80,8 @@ export function Keys() {
       else if (!/^[\][xarw]$/.test(key) || !press(key)) return;
       event.preventDefault();
     };
-    document.addEventListener('keydown', take);
-    return () => document.removeEventListener('keydown', take);
+    document.addEventListener('keydown', onKeyDown);
+    return () => document.removeEventListener('keydown', onKeyDown);
   }, [isOn]);
   const change = () => {
     localStorage.setItem(NAME, isOn ? 'off' : 'on');
@@ -89,27 +89,27 @@ export function Keys() {
   };
   return (
     <>
-      <button type="button" class="plain keys-button" onClick={() => open(true)} title="Keys">
+      <button type="button" class="plain keys-button" onClick={() => open(true)} title="Keyboard shortcuts">
         <kbd>?</kbd>
-        <span class="unseen-text"> Keys</span>
+        <span class="visually-hidden"> Keyboard shortcuts</span>
       </button>
       {isOpen && (
-        <Dialog title="Keys" close={() => open(false)}>
+        <Dialog title="Keyboard shortcuts" close={() => open(false)}>
           <dl class="keys">
-            {KEYS.map(([key, words]) => (
+            {KEYS.map(([key, description]) => (
               <div key={key}>
                 <dt>
                   {key.split(/\s+/).map((one) => (
                     <kbd key={one}>{one}</kbd>
                   ))}
                 </dt>
-                <dd>{words}</dd>
+                <dd>{description}</dd>
               </div>
             ))}
           </dl>
           <label class="check">
             <input type="checkbox" checked={isOn} onChange={change} />
-            Use these keys
+            Enable keyboard shortcuts
           </label>
           <div class="actions">
             <button type="button" onClick={() => open(false)}>

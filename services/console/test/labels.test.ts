@@ -1,27 +1,27 @@
 import { expect, test } from 'vitest';
-import type { Members } from '../src/api/json';
+import type { JsonObject } from '../src/api/json';
 import { axisOf } from '../src/model/axis';
-import { type Moment, stateAt, statusAfter } from '../src/model/history';
+import { type HistoryEvent, stateAt, statusAfter } from '../src/model/history';
+import { describeApprovers, sentence, stateLabel, stepLabel } from '../src/model/labels';
 import { age, duration } from '../src/model/time';
-import { sentence, standingOf, stepStanding, voters } from '../src/model/words';
 
-/** A refund that waits for a person, is approved, fails once, and is completed. */
-function refund(): Moment[] {
-  const moments: Moment[] = [];
-  const add = (at: number, event: string, data: Members = {}, stepId?: string, actorId?: string) =>
-    moments.push({
-      version: moments.length + 1,
+/** A refund that waits for approval, is approved, fails once, and then completes. */
+function refund(): HistoryEvent[] {
+  const events: HistoryEvent[] = [];
+  const add = (at: number, event: string, data: JsonObject = {}, stepId?: string, actorId?: string) =>
+    events.push({
+      version: events.length + 1,
       at,
       event,
       data,
       stepId,
       actorId,
-      status: statusAfter(event, data, moments.at(-1)?.status ?? 'received'),
+      status: statusAfter(event, data, events.at(-1)?.status ?? 'received'),
     });
   const verdict = {
     verdict: 'assist',
     tier: 'medium',
-    reasons: ['moving money needs a human'],
+    reasons: ['moving money requires approval'],
     policyIds: [],
   };
   add(0, 'intent.received', { text: 'Refund it' }, undefined, 'submitter');
@@ -33,7 +33,10 @@ function refund(): Moment[] {
   add(
     40,
     'execution.step.blocked',
-    { reason: 'moving money needs a human', approval: { eligible: [{ grant: 'team.finance' }], quorum: 1 } },
+    {
+      reason: 'moving money requires approval',
+      approval: { eligible: [{ grant: 'team.finance' }], quorum: 1 },
+    },
     'refund',
   );
   add(180_040, 'execution.approved', { note: 'seen' }, 'refund', 'approver');
@@ -47,22 +50,20 @@ function refund(): Moment[] {
   add(182_000, 'execution.step.started', { attempt: 2 }, 'refund');
   add(182_100, 'execution.step.completed', { output: { id: 7 } }, 'refund');
   add(182_110, 'execution.completed', {});
-  return moments;
+  return events;
 }
 
-test('says in one sentence what it waits for, and how it ended', () => {
+test('summarizes the current wait or the outcome in one sentence', () => {
   const history = refund();
   expect(sentence(stateAt(history, 5), 180_040)).toBe(
-    'Medium risk: has waited 3 min for somebody with the grant team.finance to decide on refund, because moving money needs a human.',
+    'Medium risk: waiting 3 min for a user with the grant team.finance to review refund, because moving money requires approval.',
   );
-  expect(sentence(stateAt(history, 8), 181_000)).toBe('Medium risk: tries refund again in 1 s, after DOWN.');
-  expect(sentence(stateAt(history), 200_000)).toBe(
-    'Medium risk: completed in 3 min, with the approval of approver.',
-  );
-  expect(standingOf(stateAt(history, 5))).toEqual({ tone: 'person', word: 'Waits for approval' });
+  expect(sentence(stateAt(history, 8), 181_000)).toBe('Medium risk: retrying refund in 1 s after DOWN.');
+  expect(sentence(stateAt(history), 200_000)).toBe('Medium risk: completed in 3 min, approved by approver.');
+  expect(stateLabel(stateAt(history, 5))).toEqual({ tone: 'person', label: 'Awaiting approval' });
 });
 
-test('says who holds it, since when and why', () => {
+test('reports who placed a hold, its duration and its reason', () => {
   const history = refund().slice(0, 4);
   const hold = {
     scope: 'skill:shop',
@@ -73,38 +74,38 @@ test('says who holds it, since when and why', () => {
   const held = { held: [{ hold, steps: ['refund'] }] };
   history.push({ version: 5, at: 40, event: 'execution.held', data: held, status: 'running' });
   expect(sentence(stateAt(history), 300_000)).toBe(
-    'Medium risk: has been held 5 min by root: “refunds go out twice”.',
+    'Medium risk: held by root for 5 min: “refunds go out twice”.',
   );
-  expect(standingOf(stateAt(history))).toEqual({ tone: 'held', word: 'On hold' });
-  const goesOn = { version: 6, at: 50, event: 'execution.step.started', data: {}, stepId: 'refund' };
-  history.push({ ...goesOn, status: 'running' });
-  expect(standingOf(stateAt(history))).toEqual({ tone: 'active', word: 'Running' });
+  expect(stateLabel(stateAt(history))).toEqual({ tone: 'held', label: 'On hold' });
+  const started = { version: 6, at: 50, event: 'execution.step.started', data: {}, stepId: 'refund' };
+  history.push({ ...started, status: 'running' });
+  expect(stateLabel(stateAt(history))).toEqual({ tone: 'active', label: 'Running' });
 });
 
-test('tells a step that was skipped from one that will not run', () => {
-  const steps: Members[] = [
+test('distinguishes a skipped step from one that will not run', () => {
+  const steps: JsonObject[] = [
     { id: 'a', needs: [], when: { cel: 'steps.b.output', engine: 1 } },
     { id: 'b', needs: [], after: ['a'] },
   ];
-  const history: { event: string; data: Members; stepId?: string }[] = [
+  const history: { event: string; data: JsonObject; stepId?: string }[] = [
     { event: 'intent.received', data: {} },
     { event: 'plan.compiled', data: { plan: { steps } } },
     { event: 'execution.step.skipped', data: { reason: 'its condition is false' }, stepId: 'a' },
     { event: 'execution.failed', data: {} },
   ];
-  const moments = history.map(
-    (it, index): Moment => ({ ...it, version: index + 1, at: index, status: 'running' }),
+  const events = history.map(
+    (it, index): HistoryEvent => ({ ...it, version: index + 1, at: index, status: 'running' }),
   );
-  const [a, b] = [...stateAt(moments).steps.values()];
-  expect(a && [a.when, a.skippedBecause, stepStanding(a).word]).toEqual([
+  const [a, b] = [...stateAt(events).steps.values()];
+  expect(a && [a.when, a.skippedBecause, stepLabel(a).label]).toEqual([
     'steps.b.output',
     'its condition is false',
     'Skipped',
   ]);
-  expect(b && [b.needs, stepStanding(b).word]).toEqual([['a'], 'Will not run']);
+  expect(b && [b.needs, stepLabel(b).label]).toEqual([['a'], 'Not run']);
 });
 
-test('tells waiting from running', () => {
+test('distinguishes waiting time from running time', () => {
   const step = stateAt(refund()).steps.get('refund');
   expect(step?.spans.map(({ kind, from, to }) => [kind, (to ?? 0) - from])).toEqual([
     ['person', 180_000],
@@ -116,13 +117,15 @@ test('tells waiting from running', () => {
   expect(step?.attempts).toBe(2);
 });
 
-test('names who may vote', () => {
-  expect(voters([{ grant: 'execution.approve' }])).toBe('an approver');
-  expect(voters([{ principal: 'lead' }, { principal: 'deputy' }])).toBe('lead or deputy');
-  expect(voters([{ grant: 'team.finance' }], 2)).toBe('two of those with the grant team.finance');
+test('describes the eligible approvers', () => {
+  expect(describeApprovers([{ grant: 'execution.approve' }])).toBe('an approver');
+  expect(describeApprovers([{ principal: 'lead' }, { principal: 'deputy' }])).toBe('lead or deputy');
+  expect(describeApprovers([{ grant: 'team.finance' }], 2)).toBe(
+    'two of the users with the grant team.finance',
+  );
 });
 
-test('lengths of time', () => {
+test('formats durations', () => {
   expect([0, 38, 1234, 59_999, 61_000, 7_500_000, 90_000_000].map(duration)).toEqual([
     '0 ms',
     '38 ms',
@@ -144,9 +147,9 @@ test('the axis shows a step of milliseconds beside a wait of hours', () => {
   expect(axis.at(99_999_999)).toBe(1);
 });
 
-test('takes the word of a person for what became of a step', () => {
+test('applies a manual resolution to a step', () => {
   const history = refund().slice(0, 7);
-  const add = (event: string, data: Members, stepId?: string, actorId?: string) =>
+  const add = (event: string, data: JsonObject, stepId?: string, actorId?: string) =>
     history.push({
       version: history.length + 1,
       at: 200_000 + history.length,
@@ -158,13 +161,13 @@ test('takes the word of a person for what became of a step', () => {
     });
   add('execution.step.failed', { errorCode: 'TIMEOUT', outcome: 'unknown' }, 'refund');
   add('execution.failed', { errorCode: 'STEP_FAILED', stepId: 'refund' });
-  expect(stateAt(history).steps.get('refund')).toMatchObject({ status: 'failed', isDoubtful: true });
+  expect(stateAt(history).steps.get('refund')).toMatchObject({ status: 'failed', hasUnknownOutcome: true });
   const data = { resolution: 'done', output: { id: 7 }, reason: 'the bank says so' };
   add('execution.step.resolved', data, 'refund', 'grace');
   add('execution.retry.requested', {}, undefined, 'grace');
   expect(stateAt(history).steps.get('refund')).toMatchObject({
     status: 'completed',
-    isDoubtful: false,
+    hasUnknownOutcome: false,
     output: { id: 7 },
     resolved: { by: 'grace', resolution: 'done', reason: 'the bank says so' },
   });

@@ -1,8 +1,8 @@
 import type { Explanation } from '../api/types';
-import type { Tone } from '../model/words';
-import { Said } from './said';
-import { Signal } from './signal';
-import { When } from './time';
+import type { Tone } from '../model/labels';
+import { StatusIcon } from './status-icon';
+import { Timestamp } from './time';
+import { UntrustedText } from './untrusted-text';
 
 const TONES: Record<string, Tone> = {
   approval: 'person',
@@ -20,34 +20,34 @@ const TONES: Record<string, Tone> = {
   rejected: 'refused',
 };
 
-const INSTANT = /(\d{4}-\d\d-\d\dT[\d:.]+Z)/;
+const TIMESTAMP = /(\d{4}-\d\d-\d\dT[\d:.]+Z)/;
 
-/** A sentence of the control plane: names stand between backticks, and instants are told in local time. */
+/** Renders a server message, with backtick-quoted names in bold and timestamps in local time. */
 function Sentence({ text }: { text: string }) {
   return (
     <>
       {text.split('`').map((name, at) =>
         at % 2 === 1 ? (
           <b key={at}>
-            <Said text={name} length={120} />
+            <UntrustedText text={name} length={120} />
           </b>
         ) : (
           name
-            .split(INSTANT)
-            .map((part, place) => (place % 2 === 1 ? <When at={part} /> : <Said text={part} />))
+            .split(TIMESTAMP)
+            .map((part, place) => (place % 2 === 1 ? <Timestamp at={part} /> : <UntrustedText text={part} />))
         ),
       )}
     </>
   );
 }
 
-/** Sentences about what an execution waits for, and what would move it. `end` is the tone of how it ended. */
-export function Explained({ items, end }: { items: Explanation[]; end: Tone }) {
+/** Explains what an execution is waiting for and how to unblock it. `end` is the tone of its outcome. */
+export function ExplanationList({ items, end }: { items: Explanation[]; end: Tone }) {
   return (
     <ul class="explained">
       {items.map((item) => (
         <li key={`${item.kind} ${item.stepId} ${item.text}`}>
-          <Signal tone={item.kind === 'failed' ? end : (TONES[item.kind] ?? 'active')} />
+          <StatusIcon tone={item.kind === 'failed' ? end : (TONES[item.kind] ?? 'active')} />
           <p>
             <Sentence text={item.text} />
             {item.next && (
