@@ -1,4 +1,4 @@
-//! `notice set|list|test`: who is told what waits, and what went wrong.
+//! `notice set|list|test`: manages notifications about pending work and failures.
 
 use std::{path::Path, path::PathBuf};
 
@@ -17,21 +17,20 @@ use crate::{
     session::Global,
 };
 
-const NO_NOTIFIER: &str = "no notifier has answered: nobody is told anything until one runs, such as \
-                           `up --notices FILE` starts";
+const NO_NOTIFIER: &str = "no notifier responded: notifications are not sent until you start one, for example with `up --notices FILE`";
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Replace the rules: which happenings go to which destinations
+    /// Replace the rules that route events to notification destinations
     Set {
-        /// A file such as `{"rules": [{"on": ["approval.waits"], "to": ["approvers"]}]}`
+        /// Rules file, such as `{"rules": [{"on": ["approval.waits"], "to": ["approvers"]}]}`
         file: PathBuf,
     },
-    /// List the rules, and how the destinations stand that they name
+    /// List the notification rules and the status of their destinations
     List,
-    /// Send one message to a destination, to see whether it arrives
+    /// Send a test notification to a destination
     Test {
-        /// The name that the operator gave it
+        /// Destination name, as configured by the operator
         destination: DestinationName,
     },
 }
@@ -44,7 +43,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let output: SetOutput = api.ask(OperationName::NoticeSet, &read(&file)?).await?;
             screen.answer(&output, || {
                 let standing = output.destinations.as_ref().map_or_else(
-                    || screen.waiting(&format!("the rules are stored, and {NO_NOTIFIER}")),
+                    || screen.waiting(&format!("the rules were saved, but {NO_NOTIFIER}")),
                     |destinations| standing(screen, destinations),
                 );
                 format!("{}\n\n{standing}", told(screen, &output.rules))
@@ -55,7 +54,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let output: ListOutput = api.ask(OperationName::NoticeList, &ListInput {}).await?;
             screen.answer(&output, || {
                 if output.rules.is_empty() {
-                    return "nobody is told anything: `notice set` says who is".to_owned();
+                    return "no notification rules: add some with `notice set`".to_owned();
                 }
                 let standing = standing(screen, &output.destinations);
                 format!("{}\n\n{standing}", told(screen, &output.rules))
@@ -75,7 +74,9 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 name, state, error, ..
             } = &output.destination;
             screen.answer(&output, || match state {
-                DestinationState::Ready => format!("{}  {name} took it", screen.good("sent")),
+                DestinationState::Ready => {
+                    format!("{}  {name} accepted the notification", screen.good("sent"))
+                }
                 DestinationState::Failing | DestinationState::Unknown => {
                     let why = error.as_deref().unwrap_or_default();
                     format!("{}  {name}: {}", screen.alert("failed"), plain(why))
@@ -85,7 +86,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
                 DestinationState::Ready => Ok(()),
                 DestinationState::Failing | DestinationState::Unknown => {
                     Err(Failure::Unsuccessful(
-                        "the test notice was not delivered to every recipient".to_owned(),
+                        "the test notification was not delivered to every recipient".to_owned(),
                     ))
                 }
             }
@@ -93,7 +94,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     }
 }
 
-/// Reads the rules. The service says everything that is wrong with them.
+/// Reads the rules without validating them. The server reports all validation errors.
 fn read(file: &Path) -> Result<Value, Failure> {
     crate::ask::input::InputText::file(file)?.value()
 }
@@ -123,5 +124,5 @@ fn standing(screen: Screen, destinations: &[Destination]) -> String {
             ]
         })
         .collect();
-    screen.table(&["DESTINATION", "KIND", "STATE", "SINCE", "WHY"], &rows)
+    screen.table(&["DESTINATION", "KIND", "STATE", "SINCE", "ERROR"], &rows)
 }

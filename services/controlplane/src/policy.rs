@@ -1,7 +1,7 @@
 //! `policy activate|simulate|check|explain|list|get|default`
 //!
-//! * [`files`]: bundles as files
-//! * [`simulate`]: how a bundle would have judged past executions
+//! * [`files`]: reads and writes bundle files
+//! * [`simulate`]: evaluates past executions against a bundle
 
 use std::path::{Path, PathBuf};
 
@@ -33,52 +33,52 @@ mod simulate;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Make a bundle the one that decides
+    /// Activate a policy bundle
     Activate {
-        /// A directory of `*.cedar` and `bundle.json` (thresholds, trust), a whole bundle as one
-        /// JSON file, or the hash of one that `policy list` shows
+        /// A directory with `*.cedar` files and `bundle.json` (thresholds, trust), a single JSON bundle file, or a
+        /// hash from `policy list`
         bundle: String,
     },
-    /// Judge what is on record by another bundle, and say what comes out otherwise
+    /// Evaluate past executions against a bundle and report the verdicts that would change
     Simulate(simulate::Args),
-    /// Validate a bundle, and compare its names with the installed skills if a control plane is reachable
+    /// Validate a bundle and, if a control plane is reachable, check its references to installed skills
     Check {
-        /// A directory of `*.cedar` and `bundle.json`, or a whole bundle as one JSON file
+        /// A directory with `*.cedar` files and `bundle.json`, or a single JSON bundle file
         bundle: PathBuf,
     },
-    /// Say why the verdict on a plan or a step is what it is
+    /// Explain the verdict on a plan or step
     Explain {
-        /// Its id
+        /// Execution ID
         execution: ExecutionId,
-        /// One step; the whole plan where it is left out
+        /// Step to explain; defaults to the whole plan
         step: Option<StepId>,
-        /// With what the policies saw
+        /// Include the facts that the policies were evaluated on
         #[arg(long)]
         facts: bool,
     },
-    /// List the bundles that were asked for, the last one first
+    /// List submitted bundles, newest first
     List {
-        /// At most so many
+        /// Maximum number of bundles to list
         #[arg(long, default_value_t = 20)]
         limit: u32,
-        /// Show nothing older than this position, as an earlier answer names it
+        /// Return data at least as recent as this log position, taken from an earlier response
         #[arg(long, value_name = "POSITION")]
         at_least: Option<Positions>,
     },
-    /// Show a bundle as it was asked for
+    /// Show a bundle as it was submitted
     Get {
-        /// Its hash, as `policy list` shows it; the active one where it is left out
+        /// Bundle hash, as shown by `policy list`; defaults to the active bundle
         hash: Option<Digest>,
-        /// Write it into this directory, to be changed and activated
+        /// Write the bundle to this directory, so that you can edit and activate it
         #[arg(long, value_name = "DIR")]
         write: Option<PathBuf>,
-        /// Show nothing older than this position, as an earlier answer names it
+        /// Return data at least as recent as this log position, taken from an earlier response
         #[arg(long, value_name = "POSITION")]
         at_least: Option<Positions>,
     },
-    /// The bundle that comes with this build
+    /// Show the default bundle included in this build
     Default {
-        /// Write it into this directory, to be changed and activated
+        /// Write the bundle to this directory, so that you can edit and activate it
         #[arg(long, value_name = "DIR")]
         write: Option<PathBuf>,
     },
@@ -137,7 +137,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     }
 }
 
-/// Gets a bundle by its hash, or reads it from files.
+/// Fetches a bundle by hash, or reads it from files.
 async fn named(api: &Api, name: &str) -> Result<Bundle, Failure> {
     let path = Path::new(name);
     match name.parse() {
@@ -176,7 +176,7 @@ async fn list(global: &Global, limit: u32, at_least: Option<Positions>) -> Resul
             ]
         };
         let rows: Vec<_> = output.items.iter().map(row).collect();
-        let headings = ["STATUS", "ASKED FOR BY", "FROM", "UNTIL", "HASH"];
+        let headings = ["STATUS", "REQUESTED BY", "FROM", "UNTIL", "HASH"];
         let table = screen.table(&headings, &rows);
         let told = format!("{} of {}", rows.len(), output.total);
         format!("{table}\n{}", screen.faint(&told))
@@ -188,13 +188,13 @@ fn shown(screen: Screen, bundle: &BundleSummary) -> String {
     let by = plain(bundle.requested_by.as_str());
     let (status, at) = (bundle.status.as_str(), bundle.requested_at);
     format!(
-        "{}  {}\nasked for by {by} at {at}",
+        "{}  {}\nrequested by {by} at {at}",
         screen.state(status),
         bundle.hash
     )
 }
 
-/// The policies, each with the name of its file.
+/// Formats the policies, each headed by its file name.
 fn texts(bundle: &Bundle) -> String {
     let policies = bundle.policies.iter();
     let texts: Vec<_> = policies
@@ -233,7 +233,7 @@ async fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
         }
         if let (Some(hash), true) = (hash, findings.is_empty()) {
             let policies = count(bundle.policies.len() as u64, "file");
-            lines.push(format!("{}  {hash}, {policies}", screen.good("sound")));
+            lines.push(format!("{}  {hash}, {policies}", screen.good("valid")));
             lines.extend(
                 limits
                     .iter()
@@ -245,10 +245,12 @@ async fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
     if findings.is_empty() {
         return Ok(());
     }
-    Err(Failure::Unsuccessful("it would be refused".to_owned()))
+    Err(Failure::Unsuccessful(
+        "the bundle is invalid and would be rejected".to_owned(),
+    ))
 }
 
-/// The default bundle, with the keys of this control plane's publishers as its trust.
+/// Prints or writes the default bundle, set to trust the keys of this control plane's publishers.
 fn default(global: &Global, write: Option<&Path>) -> Result<(), Failure> {
     let mut bundle = ::policy::shipped::default_bundle();
     let keys = global.context().ok().and_then(|context| context.keys);
@@ -262,13 +264,13 @@ fn default(global: &Global, write: Option<&Path>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Warnings about parts that a bundle may lack, but might lack by mistake.
+/// Returns warnings about omissions that are valid but may be unintentional.
 fn warnings(bundle: &Bundle, global: &Global) -> Vec<String> {
     let policies = bundle.policies.is_empty();
-    let policies = policies.then_some("this bundle has no policy: everything is denied under it");
+    let policies = policies.then_some("this bundle has no policies, so it denies everything");
     let trust = bundle.trust.publishers.is_empty();
     let trust =
-        trust.then_some("this bundle trusts no publisher: no skill can be installed under it, and installed skills are denied");
+        trust.then_some("this bundle trusts no publishers, so no skills can be installed and installed skills are denied");
     let lacks = policies.into_iter().chain(trust).map(str::to_owned);
     lacks.chain(missing::approvers(bundle, global)).collect()
 }
@@ -312,7 +314,7 @@ fn explained(screen: Screen, output: &ExplainOutput, facts: bool) -> String {
     if let Some(again) = &output.reevaluation {
         lines.push(format!(
             "{} {}",
-            screen.bold("again      "),
+            screen.bold("reevaluated"),
             judged_again(screen, again)
         ));
     }
@@ -336,16 +338,20 @@ fn explained(screen: Screen, output: &ExplainOutput, facts: bool) -> String {
 
 fn judged_again(screen: Screen, again: &Reevaluation) -> String {
     match (again.same, &again.reason) {
-        (Some(true), _) => screen.good("the same comes out of the recorded facts"),
+        (Some(true), _) => screen.good("the recorded facts produce the same verdict"),
         (Some(false), _) => {
             let verdict = again.verdict.map_or("", |verdict| verdict.as_str());
             let steps = again.steps.iter().flatten();
             let steps: Vec<_> = steps.map(ToString::to_string).collect();
             screen.alert(&format!(
-                "it comes out otherwise: {verdict} {}",
+                "the verdict differs: {verdict} {}",
                 steps.join(", ")
             ))
         }
-        (None, reason) => plain(reason.as_deref().unwrap_or("it cannot be told")),
+        (None, reason) => plain(
+            reason
+                .as_deref()
+                .unwrap_or("the result cannot be determined"),
+        ),
     }
 }

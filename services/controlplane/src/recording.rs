@@ -1,5 +1,5 @@
-//! Files that hold a part of a log: an export, or the evidence of an execution. Both are read
-//! without a control plane.
+//! Reads files that contain part of a log: an export, or the evidence of an execution. Neither requires a control
+//! plane.
 
 use std::path::Path;
 
@@ -14,18 +14,18 @@ use replay::export::file::{Export, FileError, Message};
 
 use crate::{account::Activations, evidence::shown, failure::Failure};
 
-/// A file that is read message by message.
+/// A file that is read one message at a time.
 pub enum Recording {
     Export(Box<Export>),
-    /// The evidence of a single execution, which is small enough for memory.
+    /// The evidence of a single execution, which is small enough to hold in memory.
     Evidence(std::vec::IntoIter<Entry>),
 }
 
-/// An execution that was read from a file.
+/// An execution read from a file.
 #[derive(Default)]
 pub struct Execution {
     pub events: Vec<Recorded>,
-    /// Activations of policies. Exports begin with the catalogue, so these were read first.
+    /// The policy activations. Exports start with the catalog, so these are read first.
     pub activations: Activations,
     /// The position of the last event.
     pub last: Option<Position>,
@@ -45,7 +45,7 @@ impl Recording {
         }
     }
 
-    /// The next message, and whether it is known to have changed since the export.
+    /// Returns the next message, and whether it is known to have been modified since the export.
     pub async fn next(&mut self) -> Result<Option<Message>, Failure> {
         match self {
             Self::Export(export) => export.next().await.map_err(unusable),
@@ -56,8 +56,7 @@ impl Recording {
         }
     }
 
-    /// Reads the whole history of an execution. Its versions must be complete, and its hashes must
-    /// form a chain.
+    /// Reads the full history of an execution. Fails if a version is missing or the hash chain is broken.
     pub async fn execution(
         mut self,
         execution: ExecutionId,
@@ -90,7 +89,7 @@ impl Recording {
             let (known, history) = found.get_or_insert_with(begin);
             if known != aggregate {
                 return Err(Failure::Usage(format!(
-                    "workspaces `{}` and `{}` have an execution of this id: name one with `--workspace`",
+                    "workspaces `{}` and `{}` both have an execution with this ID: specify one with `--workspace`",
                     known.workspace(),
                     aggregate.workspace()
                 )));
@@ -105,9 +104,9 @@ impl Recording {
             history.events.push(recorded);
         }
         let Some((_, history)) = found else {
-            let of = workspace.map_or_else(String::new, |it| format!(" of workspace `{it}`"));
+            let of = workspace.map_or_else(String::new, |it| format!(" in workspace `{it}`"));
             return Err(Failure::Unsuccessful(format!(
-                "the file holds no execution {execution}{of}"
+                "the file does not contain execution {execution}{of}"
             )));
         };
         Ok(Execution {
@@ -120,14 +119,14 @@ impl Recording {
 fn broken(subject: &str) -> Failure {
     let subject = crate::screen::plain(subject);
     Failure::Unsuccessful(format!(
-        "its history does not hold together at `{subject}`: `replay --from` or `evidence verify` says what was \
-         changed"
+        "the execution's history is broken at `{subject}`: run `replay --from` or `evidence verify` to see \
+         what was modified"
     ))
 }
 
 fn neither(path: &Path) -> Failure {
     Failure::Usage(format!(
-        "`{}` is neither what `events export` wrote nor what `evidence get` gives",
+        "`{}` is not the output of `events export` or `evidence get`",
         path.display()
     ))
 }

@@ -1,4 +1,4 @@
-//! `replay`: decides the log again, and prints what comes out differently.
+//! `replay`: replays the log and reports decisions that differ.
 
 use std::{
     io::{self, IsTerminal as _, Write as _},
@@ -15,36 +15,36 @@ use crate::{evidence::Keys, failure::Failure, log, screen::Screen, session::Glob
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// One execution, and the skills and policies it was decided on
+    /// Execution to replay, along with the skills and policies that its decisions were based on
     #[arg(required_unless_present_any = ["all", "from"], conflicts_with = "all")]
     execution: Option<ExecutionId>,
-    /// The whole log
+    /// Replay the entire log
     #[arg(long)]
     all: bool,
-    /// Read what `events export` wrote instead of the log; the whole file where no execution is
-    /// named
+    /// Read a file written by `events export` instead of the live log; replays the whole file unless an execution
+    /// is specified
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
-    /// Only look whether every event is there, is chained to the one before it and is legal after
-    /// it; no decision is made again, so a wrong one goes unseen
+    /// Check only that every event is present, is chained to its predecessor and is a valid transition; decisions
+    /// are not replayed, so incorrect ones go undetected
     #[arg(long)]
     chain_only: bool,
-    /// Check too that the log holds what was signed for in this file, as `evidence checkpoint` gives
-    /// it: nothing of that was changed, cut off or left out
+    /// Also verify the log against this checkpoint from `evidence checkpoint`, to detect modified, truncated or
+    /// removed events
     #[arg(long, value_name = "FILE", conflicts_with = "execution")]
     checkpoint: Option<PathBuf>,
     #[command(flatten)]
     keys: Keys,
-    /// The workspace of the execution [default: the context's]
+    /// Workspace of the execution [default: from the context]
     #[arg(long)]
     workspace: Option<WorkspaceId>,
 }
 
-/// The time between two updates: short enough to show movement, and long enough to be read.
+/// The progress update interval: frequent enough to show movement, but slow enough to read.
 const EVERY: Duration = Duration::from_millis(500);
 
-/// Runs `replay`. The exit code is 0 if everything came out as recorded, 1 if something differs,
-/// and 2 if that cannot be decided.
+/// Runs `replay`. Exits with 0 if everything matches the log, 1 if there are differences, and 2 if the result
+/// cannot be determined.
 pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
     let selection = match args.execution {
         None => Selection::All,
@@ -54,7 +54,7 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
                 None => match global.context() {
                     Ok(context) => context.workspace,
                     Err(_) if args.from.is_some() => {
-                        let what = "say of which workspace the execution is, with `--workspace`";
+                        let what = "specify the execution's workspace with `--workspace`";
                         return Err(Failure::Usage(what.to_owned()));
                     }
                     Err(failure) => return Err(failure),
@@ -82,7 +82,7 @@ pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
     Ok(ExitCode::from(report.exit_code()))
 }
 
-/// Replays everything that is selected, and shows the progress.
+/// Replays the selection and shows progress.
 pub async fn shown(
     source: Source,
     selection: &Selection,
@@ -95,7 +95,7 @@ pub async fn shown(
     report
 }
 
-/// Replays everything that is selected, without a word about the progress.
+/// Replays the selection without showing progress.
 pub async fn again(source: Source, selection: &Selection) -> Result<Report, Failure> {
     replayed(source, selection, &Options::default(), &mut |_| {}).await
 }
@@ -116,11 +116,11 @@ async fn replayed(
     })
 }
 
-/// Shows the progress on standard error, but only if that is a terminal.
+/// A progress indicator on standard error, shown only if that is a terminal.
 struct Meter {
     screen: Screen,
     begun: Instant,
-    /// The time of the next update. Absent if nothing is shown.
+    /// The time of the next update. `None` if progress is disabled.
     due: Option<Instant>,
     is_shown: bool,
 }
@@ -151,7 +151,7 @@ impl Meter {
         }
     }
 
-    /// Clears the line for the answer.
+    /// Clears the progress line.
     fn clear(&self) {
         if self.is_shown && !self.screen.is_json() {
             let _ = write!(io::stderr().lock(), "\r\u{1b}[K");

@@ -1,4 +1,4 @@
-//! `schedule create|list|disable`: has something asked for at set times.
+//! `schedule create|list|disable`: submits intents at set times.
 
 use contracts::{
     ids::ScheduleId,
@@ -21,38 +21,39 @@ use crate::{
     session::Global,
 };
 
-/// Schedules per page if all are asked for: the server's maximum.
+/// The page size: the server's maximum.
 const PAGE: u32 = 500;
 
-/// The number of times that a dry run shows: a week of a schedule that runs every day.
+/// The number of run times that a dry run shows: one week for a daily schedule.
 const SHOWN: usize = 7;
 
 const EXAMPLES: &str = "Examples:
-  controlplane schedule create nightly-report 'Send the report of yesterday' \\
+  controlplane schedule create nightly-report 'Send the daily report' \\
       --cron '30 2 * * MON-FRI' --time-zone Europe/Berlin --dry-run
   controlplane schedule create tidy-up 'Tidy up' --cron '*/15 * * * *' --playbook tidy-up --param days:=30
 
   minute (0-59)  hour (0-23)  day of the month (1-31)  month (1-12, JAN-DEC)  day of the week (SUN-SAT)
-  `*` is every one, `*/15` every 15th, `1-5` a range, `8,20` two of them, `L` the last day";
+  `*` means every value, `*/15` every 15th, `1-5` a range, `8,20` a list, `L` the last day";
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Ask for something at set times, in your name and with the grants that you have then
+    /// Create a schedule that submits an intent on your behalf, with the grants that you have at the time of each
+    /// run
     #[command(after_help = EXAMPLES)]
     Create(Box<Create>),
-    /// List schedules, with their next time and their last run
+    /// List schedules with their next and last runs
     List {
-        /// Only this one, disabled or not
+        /// Show only this schedule, even if it is disabled
         schedule: Option<ScheduleId>,
-        /// Also those that are disabled
+        /// Include disabled schedules
         #[arg(long)]
         disabled: bool,
     },
-    /// Ask for nothing more; what is under way goes on
+    /// Disable a schedule; running executions continue
     Disable {
-        /// Its id, as `schedule list` shows it
+        /// Schedule ID, as shown by `schedule list`
         schedule: ScheduleId,
-        /// Why, for the record
+        /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
     },
@@ -60,38 +61,39 @@ pub enum Command {
 
 #[derive(Debug, clap::Args)]
 pub struct Create {
-    /// The name of the schedule, such as `nightly-report`
+    /// Schedule name, such as `nightly-report`
     schedule: ScheduleId,
-    /// What is asked for each time
+    /// Text of the intent to submit on each run
     #[arg(value_parser = words)]
     text: String,
-    /// When, in five fields, such as `30 2 * * *` for every day at 02:30; or `@hourly`, `@daily` and the like
+    /// Five-field cron expression, such as `30 2 * * *` for every day at 02:30, or an alias such as `@hourly` or
+    /// `@daily`
     #[arg(long)]
     cron: String,
-    /// The place whose clock counts, such as `Europe/Berlin`
+    /// Time zone of the cron expression, such as `Europe/Berlin`
     #[arg(long, value_name = "PLACE", default_value = UTC)]
     time_zone: String,
     #[command(flatten)]
     planned: Planned,
-    /// Whether each run goes on by itself, or waits to be told after each stage
+    /// Whether each run advances automatically or waits for a command after each stage
     #[arg(long, value_name = "WHEN", value_parser = ["auto", "manual"])]
     start: Option<String>,
-    /// As the verdicts say, every step by a human, or judged only
+    /// Execution mode: follow the policy verdicts, require approval for every step, or evaluate without running
     #[arg(long, value_name = "MODE", value_parser = ["autonomous", "assist", "observe"])]
     mode: Option<String>,
-    /// How long a run may take, such as 90m or 4h
+    /// Maximum duration of a run, such as 90m or 4h
     #[arg(long, value_name = "TIME", value_parser = milliseconds)]
     deadline: Option<u64>,
-    /// If a run is still under way at the next time: leave that one out, or run both
+    /// What to do if the previous run has not finished: skip the new run, or allow both
     #[arg(long, value_name = "WHAT", value_parser = ["skip", "allow"])]
     overlap: Option<String>,
-    /// How late a run is still made up for that an outage took, such as 10m or 7d [default: 1d]
+    /// How late a run that was missed during an outage may still start, such as 10m or 7d [default: 1d]
     #[arg(long, value_name = "TIME", value_parser = milliseconds)]
     catch_up: Option<u64>,
-    /// Put it in the place of another schedule of this name
+    /// Replace an existing schedule with the same name
     #[arg(long)]
     replace: bool,
-    /// Only show when it would run
+    /// Show the next run times without creating the schedule
     #[arg(long)]
     dry_run: bool,
 }
@@ -112,7 +114,9 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let output: DisableOutput = asked.await?;
             screen.answer(&output, || {
                 let (disabled, schedule) = (screen.waiting("disabled"), &output.schedule_id);
-                format!("{disabled}  {schedule}  nothing more is asked for, and what is under way goes on")
+                format!(
+                    "{disabled}  {schedule}  no new runs start, and running executions continue"
+                )
             });
             Ok(())
         }
@@ -120,7 +124,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
 }
 
 impl Create {
-    /// Shows the next times without asking anybody.
+    /// Prints the next run times without contacting the server.
     fn rehearse(&self, screen: Screen) -> Result<(), Failure> {
         let usage = |error: String| Failure::Usage(error);
         let zone = timing::zone(&self.time_zone).map_err(|error| usage(error.to_string()))?;
@@ -130,7 +134,7 @@ impl Create {
             let told = told(screen, "would run", &timing, &next);
             format!(
                 "{told}\n{}",
-                screen.faint("nothing is created: leave `--dry-run` out for that")
+                screen.faint("dry run: omit `--dry-run` to create the schedule")
             )
         });
         Ok(())
@@ -158,7 +162,7 @@ impl Create {
         });
         let id = quoted(self.schedule.as_str());
         screen.line(&screen.faint(&format!(
-            "its runs: {} execution list --schedule {id}",
+            "list its runs with: {} execution list --schedule {id}",
             global.typed()
         )));
         Ok(())
@@ -223,7 +227,7 @@ fn timing_of(schedule: &ScheduleSummary) -> Option<Timing> {
     Timing::new(&schedule.cron, zone).ok()
 }
 
-/// The times in words, and the next ones by the clock of their place.
+/// Describes the schedule in words and lists its next run times in its time zone.
 fn told(screen: Screen, does: &str, timing: &Timing, next: &[Timestamp]) -> String {
     let described = timing.described().replacen("At every", "Every", 1);
     let described = described.trim_end_matches('.');
@@ -239,7 +243,7 @@ fn told(screen: Screen, does: &str, timing: &Timing, next: &[Timestamp]) -> Stri
 
 fn listed(screen: Screen, items: &[ScheduleSummary]) -> String {
     if items.is_empty() {
-        return screen.good("nothing is scheduled");
+        return screen.good("no schedules");
     }
     let row = |item: &ScheduleSummary| {
         let timing = timing_of(item);

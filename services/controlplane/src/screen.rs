@@ -1,4 +1,4 @@
-//! Output: tables and text for people, JSON for programs, colours for terminals only.
+//! Output formatting: text and tables, or JSON. Colors are used only on terminals.
 
 use std::{
     io::{self, IsTerminal as _, Write as _},
@@ -10,7 +10,7 @@ pub use contracts::wording::{count, plain};
 use serde::Serialize;
 use serde_json::json;
 
-/// The form of a command's output.
+/// The output format of a command.
 #[derive(Debug, Clone, Copy)]
 pub struct Screen {
     json: bool,
@@ -18,14 +18,14 @@ pub struct Screen {
     is_aside: bool,
 }
 
-/// The longest cell of a table. A whole digest fits into it.
+/// The maximum width of a table cell, wide enough for a full digest.
 const CELL_CHARS_MAX: usize = 64;
 
-/// The width of folded text. Every terminal has this many columns, and the reader of a pipe may not
-/// have more.
+/// The width at which text is wrapped. Every terminal has at least this many columns, and the reader of piped
+/// output may have no more.
 const COLUMNS: usize = 80;
 
-/// The width of a topic, before its text.
+/// The width of the label column.
 const TOPIC_COLUMNS: usize = 12;
 
 impl Screen {
@@ -37,7 +37,7 @@ impl Screen {
         }
     }
 
-    /// Sends notes to standard error, because standard output is for the answer.
+    /// Returns a screen that sends notes to standard error, leaving standard output for the result.
     #[must_use]
     pub fn aside(self) -> Self {
         Self {
@@ -50,7 +50,7 @@ impl Screen {
         self.json
     }
 
-    /// Prints an answer: the value for programs, or the text for people.
+    /// Prints a result, either as JSON or as the text returned by `people`.
     pub fn answer<T: Serialize>(self, value: &T, people: impl FnOnce() -> String) {
         if self.json {
             put(&serde_json::to_string(value).unwrap_or_default());
@@ -59,14 +59,14 @@ impl Screen {
         }
     }
 
-    /// Prints one of several answers, for programs only. People get a summary at the end.
+    /// Prints one page of results in JSON mode only. Text mode prints a summary at the end instead.
     pub fn part<T: Serialize>(self, value: &T) {
         if self.json {
             put(&serde_json::to_string(value).unwrap_or_default());
         }
     }
 
-    /// Prints a line about the progress.
+    /// Prints a progress message.
     pub fn note(self, topic: &str, text: &str) {
         let line = if self.json {
             json!({ "topic": topic, "text": text }).to_string()
@@ -80,7 +80,7 @@ impl Screen {
         }
     }
 
-    /// Prints a line for people only.
+    /// Prints a line in text mode only.
     pub fn line(self, text: &str) {
         if !self.json {
             put(text);
@@ -107,7 +107,7 @@ impl Screen {
         self.styled("31", text)
     }
 
-    /// Colours a status by its meaning.
+    /// Colors a status according to its meaning.
     pub fn state(self, word: &str) -> String {
         match word.trim_end() {
             "completed" | "autonomous" | "low" | "installed" | "activated" => self.good(word),
@@ -117,7 +117,7 @@ impl Screen {
         }
     }
 
-    /// Formats a topic and its text, in lines that fit a terminal.
+    /// Formats a label and its text, wrapped to the terminal width.
     pub fn told(self, topic: &str, text: &str) -> String {
         let lines = folded(&plain(text), COLUMNS - TOPIC_COLUMNS);
         let below = format!("\n{}", " ".repeat(TOPIC_COLUMNS));
@@ -125,7 +125,7 @@ impl Screen {
         format!("{topic} {}", lines.join(&below))
     }
 
-    /// Formats rows under headings, in columns as wide as they need.
+    /// Formats a table, sizing each column to its contents.
     pub fn table(self, headings: &[&str], rows: &[Vec<String>]) -> String {
         let rows: Vec<Vec<String>> = rows
             .iter()
@@ -168,30 +168,29 @@ impl Screen {
     }
 }
 
-/// The first error of standard output.
+/// The first error from writing to standard output.
 static BROKEN: OnceLock<io::Error> = OnceLock::new();
 
-/// Writes a line to standard output, and keeps the first error.
+/// Writes a line to standard output and records the first error.
 pub fn put(text: &str) {
     if let Err(error) = writeln!(io::stdout().lock(), "{}", decimal::untag(text)) {
         let _ = BROKEN.set(error);
     }
 }
 
-/// True if nobody reads the output any more, or if it cannot be written. A command that only prints
-/// can stop then.
+/// Returns true if standard output is closed or unwritable. A command that only prints can then stop.
 pub fn is_closed() -> bool {
     BROKEN.get().is_some()
 }
 
-/// The reason why output was not written. A closed pipe is no such reason, because its reader does
-/// not want the rest.
+/// Returns the error that prevented writing output. Ignores a broken pipe, which means that the reader did not want
+/// the rest.
 pub fn unwritten() -> Option<&'static io::Error> {
     let error = BROKEN.get()?;
     (error.kind() != io::ErrorKind::BrokenPipe).then_some(error)
 }
 
-/// Quotes a text so that a shell takes it as one word.
+/// Quotes a string as a single shell word.
 pub fn quoted(word: &str) -> String {
     let is_bare = |c: char| c.is_ascii_alphanumeric() || "_@%+=:,./-".contains(c);
     if !word.is_empty() && word.chars().all(is_bare) {
@@ -200,7 +199,7 @@ pub fn quoted(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
-/// Indented JSON for a person.
+/// Formats a value as indented JSON.
 pub fn pretty(value: &serde_json::Value, indent: &str) -> String {
     let text = serde_json::to_string_pretty(value).unwrap_or_default();
     let lines: Vec<String> = text
@@ -210,7 +209,7 @@ pub fn pretty(value: &serde_json::Value, indent: &str) -> String {
     lines.join("\n")
 }
 
-/// JSON in one line that can be broken between its members.
+/// Formats a value as single-line JSON, with spaces so that it can be wrapped between fields.
 pub fn spaced(value: &serde_json::Value) -> String {
     let text = serde_json::to_string_pretty(value).unwrap_or_default();
     let text = decimal::untag(&text);
@@ -218,8 +217,8 @@ pub fn spaced(value: &serde_json::Value) -> String {
     lines.join(" ")
 }
 
-/// Folds a text into lines of at most `width` characters. It breaks between words, or within a word
-/// that is longer.
+/// Wraps text into lines of at most `width` characters. Breaks between words, or within a word that exceeds the
+/// width.
 pub fn folded(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     let mut used = 0;

@@ -1,8 +1,7 @@
-//! `service`: the services, all of which are part of this program.
+//! `service`: runs the services, which are all built into this binary.
 //!
-//! A process begins with the name that it was called by. Called `planner`, this program is the
-//! planner and nothing else. So `ps` and `top` name each service, and a link of that name is as good
-//! as a binary of its own.
+//! The binary dispatches on the name that it was invoked as. Invoked as `planner`, it runs only the planner. As a
+//! result, `ps` and `top` show each service by name, and a link with that name works like a dedicated binary.
 
 use std::{
     env, fs,
@@ -17,37 +16,37 @@ use edge::serve::{self, usage};
 
 use crate::failure::Failure;
 
-/// One of the services. It runs until SIGTERM or Ctrl-C, with the settings in its environment.
+/// A service. It reads its settings from the environment and runs until SIGTERM or Ctrl-C.
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Take intents, votes and control of executions, and store them
+    /// Accept and store intents, votes and execution commands
     #[command(disable_help_flag = true)]
     Intake(Words),
-    /// Turn intents into plans
+    /// Compile intents into plans
     #[command(disable_help_flag = true)]
     Planner(Words),
-    /// Judge plans by policy, and verify skills
+    /// Evaluate plans against policy and verify skills
     #[command(disable_help_flag = true)]
     Verifier(Words),
-    /// Run the steps of plans on workers
+    /// Run plan steps on workers
     #[command(disable_help_flag = true)]
     Executor(Words),
-    /// Answer queries and feeds, and archive the log
+    /// Serve queries and feeds, and archive the log
     #[command(disable_help_flag = true)]
     Projector(Words),
-    /// Tell people what waits for them, and what went wrong
+    /// Send notifications about pending work and failures
     #[command(disable_help_flag = true)]
     Notifier(Words),
 }
 
-/// The words after the name of the service. The service answers them as it does under its own name.
+/// The arguments after the service name. The service handles them as if it had been invoked directly.
 #[derive(Debug, clap::Args)]
 pub struct Words {
     #[arg(hide = true, trailing_var_arg = true, allow_hyphen_values = true)]
     words: Vec<String>,
 }
 
-/// The service that this process was called by the name of.
+/// Returns the service whose name this process was invoked as, if any.
 pub fn called() -> Option<Service> {
     let name = env::args_os().next()?;
     let name = Path::new(&name).file_name()?.to_str()?;
@@ -56,10 +55,10 @@ pub fn called() -> Option<Service> {
         .find(|service| service.as_str() == name)
 }
 
-/// Runs a service as this process, which was called by its name.
+/// Runs a service in this process, which was invoked under the service's name.
 pub async fn run(service: Service) -> ExitCode {
-    // The kernel names a process after the file that it runs, which all services share. Where it
-    // cannot be told otherwise, only that name is less telling.
+    // The kernel names a process after its executable, which all services share. If renaming fails, the only
+    // effect is a less informative process name.
     let _ = fs::write("/proc/self/comm", service.as_str());
     match service {
         Service::Intake => serve::run(service, intake::start).await,
@@ -71,7 +70,7 @@ pub async fn run(service: Service) -> ExitCode {
     }
 }
 
-/// Turns this process into a service, or answers what was typed after the service's name.
+/// Replaces this process with a service, or handles the arguments after the service name.
 pub fn become_one(command: Command) -> Result<ExitCode, Failure> {
     let (service, Words { words }) = match command {
         Command::Intake(words) => (Service::Intake, words),
@@ -93,15 +92,15 @@ pub fn become_one(command: Command) -> Result<ExitCode, Failure> {
         .into())
 }
 
-/// The file of this program. On Linux it is the very file that runs, even if a newer version has
-/// taken its place since.
+/// Returns the path of this executable. On Linux, it refers to the running binary even if a newer version has
+/// replaced it on disk.
 pub fn program() -> anyhow::Result<PathBuf> {
     let running = Path::new("/proc/self/exe");
     if cfg!(target_os = "linux") && running.exists() {
         return Ok(running.to_owned());
     }
-    // A confined process may see no `/proc`.
+    // A sandboxed process may not have `/proc`.
     let typed = || env::args_os().next().map(PathBuf::from);
     let program = env::current_exe().ok().or_else(typed);
-    program.context("cannot tell which file this program is")
+    program.context("cannot determine the path of this executable")
 }

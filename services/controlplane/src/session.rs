@@ -1,5 +1,4 @@
-//! The options of every command, and the session that they describe: the identity, the control
-//! plane, and the form of the answers.
+//! The global options and the session that they define: identity, control plane and output format.
 
 use std::path::{Path, PathBuf};
 
@@ -17,17 +16,17 @@ use crate::{
     screen::{Screen, quoted},
 };
 
-/// The heading in `--help` for the options of every command.
+/// The `--help` heading of the global options.
 const COMMON: &str = "Common options";
 
-/// What every command understands.
+/// Options accepted by every command.
 #[derive(Debug, Args)]
 pub struct Global {
-    /// Print JSON, for programs
+    /// Print output as JSON
     #[arg(long, global = true, help_heading = COMMON)]
     json: bool,
-    /// The control plane to talk to: a file as `up` writes it, or a name that `login` gave
-    /// [default: `.control-plane/context.json` if it is there, else the one chosen last]
+    /// Context to use: a file written by `up`, or a name saved by `login` [default: `.control-plane/context.json`
+    /// if it exists, otherwise the most recently selected context]
     #[arg(
         long,
         global = true,
@@ -37,7 +36,7 @@ pub struct Global {
         hide_env_values = true
     )]
     context: Option<PathBuf>,
-    /// The context of this workspace at the same control plane
+    /// Use the saved context for this workspace on the same control plane
     #[arg(short = 'w', global = true, help_heading = COMMON, value_name = "WORKSPACE")]
     in_workspace: Option<WorkspaceId>,
     #[arg(
@@ -50,22 +49,23 @@ pub struct Global {
     config_home: Option<PathBuf>,
     #[arg(long, global = true, hide = true, env = "HOME", hide_env = true)]
     home: Option<PathBuf>,
-    /// Who asks: `submitter`, `approver` or `admin` [default: whoever may, or the only one]
+    /// Identity to act as: `submitter`, `approver` or `admin` [default: the one suited to the command, or the only
+    /// one]
     #[arg(long = "as", global = true, help_heading = COMMON, value_name = "IDENTITY")]
     identity: Option<String>,
-    /// How operations are asked for; live feeds are followed over HTTP in any case
+    /// Transport for API calls; live feeds always use HTTP
     #[arg(long, global = true, help_heading = COMMON, value_enum, default_value_t, hide_possible_values = true, value_name = "http|nats")]
     over: Over,
-    /// No colours; terminals only have them anyway
+    /// Disable colors, which are used only on terminals
     #[arg(long, global = true, help_heading = COMMON, env = "NO_COLOR", value_parser = FalseyValueParser::new(), hide_env = true)]
     no_color: bool,
 }
 
-/// The identity, the control plane, and the form of the answers.
+/// An API client for one identity, and the output format.
 pub struct Session {
     pub api: Api,
     pub screen: Screen,
-    /// The beginning of this command as it was typed, for suggestions.
+    /// The command prefix to use in suggested commands.
     pub typed: String,
 }
 
@@ -86,8 +86,7 @@ impl Global {
         }
     }
 
-    /// Finds the context of another workspace at the same control plane, because a token is for one
-    /// workspace only.
+    /// Finds the context for another workspace on the same control plane. A token is valid for only one workspace.
     fn of_workspace(&self, context: &Context, wanted: &WorkspaceId) -> Result<Context, Failure> {
         let all = self.kept()?.all().into_iter();
         let mut found = all
@@ -95,25 +94,24 @@ impl Global {
             .filter(|other| other.url == context.url && other.workspace == *wanted);
         found.next().ok_or_else(|| {
             Failure::Usage(format!(
-                "no context is of workspace `{wanted}` at `{}`: log in there with a token of that \
-                 workspace",
+                "no saved context for workspace `{wanted}` at `{}`: log in with a token for that workspace",
                 context.url
             ))
         })
     }
 
-    /// The directory where `login` keeps contexts.
+    /// Returns the directory where `login` saves contexts.
     pub fn kept(&self) -> Result<Kept, Failure> {
         let home = || self.home.as_ref().map(|home| home.join(".config"));
         let directory = self.config_home.clone().or_else(home);
         let directory = directory.ok_or_else(|| {
-            Failure::Usage("nobody's home is known: set `XDG_CONFIG_HOME`".to_owned())
+            Failure::Usage("cannot determine the home directory: set `XDG_CONFIG_HOME`".to_owned())
         })?;
         Ok(Kept::new(directory.join("controlplane")))
     }
 
-    /// The context in use: the named one, the one in this directory, or the one that was chosen
-    /// last.
+    /// Returns the context file to use: the one specified, the one in the current directory, or the most recently
+    /// selected one.
     fn context_file(&self) -> PathBuf {
         let usual = PathBuf::from(DEFAULT_FILE);
         let kept = self.kept().ok();
@@ -138,18 +136,18 @@ impl Global {
             .with_context(|| format!("cannot write `{}`", file.display()))
     }
 
-    /// True if `login` made the context. The control plane is elsewhere then.
+    /// Returns true if the context was created by `login`, which means that the control plane is remote.
     pub fn is_logged_in(&self) -> bool {
         let kept = self.kept().ok();
         kept.is_some_and(|kept| kept.has(&self.context_file()))
     }
 
-    /// A file in the directory of the context.
+    /// Returns the path of a file next to the context file.
     pub fn beside_context(&self, name: &str) -> PathBuf {
         self.context_file().with_file_name(name)
     }
 
-    /// Opens a session as the named identity, or as the one that usually does this.
+    /// Opens a session as the specified identity, or as the command's default identity.
     pub fn session(&self, usually: &str) -> Result<Session, Failure> {
         let context = self.context()?;
         let identity = context.asking(self.identity.as_deref(), usually)?;
@@ -160,7 +158,7 @@ impl Global {
         })
     }
 
-    /// The beginning of another command for the same control plane, as it has to be typed.
+    /// Returns the command prefix that addresses the same control plane, for use in suggestions.
     pub fn typed(&self) -> String {
         self.typed_for(&self.context_file())
     }

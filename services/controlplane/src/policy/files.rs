@@ -1,4 +1,4 @@
-//! Bundles as files: a directory with a file for each policy, or a single file.
+//! Reads and writes bundles, either as a directory of policy files or as a single file.
 
 use std::{
     collections::BTreeMap,
@@ -22,35 +22,35 @@ use crate::{
     session::Global,
 };
 
-/// The file in a bundle's directory that holds everything except Cedar.
+/// The file in a bundle directory that holds everything except the Cedar policies.
 const SETTINGS_FILE: &str = "bundle.json";
 
-/// The names under which [`read`] accepts it.
+/// The names that [`read`] accepts for the settings file.
 const SETTINGS_FILES: [&str; 3] = [SETTINGS_FILE, "bundle.yaml", "bundle.yml"];
-/// The deepest subdirectory that is read. It also ends a cycle of symbolic links.
+/// The maximum subdirectory depth. It also guards against symbolic link cycles.
 const DEPTH_MAX: usize = 8;
 const POLICY_EXTENSION: &str = "cedar";
 
-/// Writes a bundle into a directory. [`read`] makes the same bundle from it.
+/// Writes a bundle to a directory, such that [`read`] returns the same bundle.
 pub fn write(global: &Global, directory: &Path, bundle: &Bundle) -> Result<(), Failure> {
     let mut files = bundle.policies.keys();
     if let Some(name) = files.find(|name| !is_policy_file(Path::new(name))) {
         return Err(Failure::Usage(format!(
-            "the policies `{}` cannot be a file of that name: what `policy get --json` gives has the \
-             bundle as one document",
+            "`{}` cannot be used as a policy file name: use `policy get --json` to get the bundle as a \
+             single document",
             plain(name)
         )));
     }
     if let Some(file) = other_file(directory) {
         return Err(Failure::Usage(format!(
-            "`{}` is there already, and would be part of the bundle: name another directory",
+            "`{}` already exists and would become part of the bundle: specify another directory",
             file.display()
         )));
     }
     let written = write_to(directory, bundle);
     written.map_err(|error| {
         Failure::Other(anyhow::Error::new(error).context(format!(
-            "cannot write the bundle into `{}`",
+            "cannot write the bundle to `{}`",
             directory.display()
         )))
     })?;
@@ -60,8 +60,8 @@ pub fn write(global: &Global, directory: &Path, bundle: &Bundle) -> Result<(), F
         let (typed, shown) = (global.typed(), directory.to_string_lossy());
         let shown = quoted(&shown);
         format!(
-            "wrote {} and {SETTINGS_FILE} into {}\nchange them; what would come out otherwise, and then \
-             to have it so:\n  {typed} policy simulate {shown}\n  {typed} policy activate {shown}",
+            "wrote {} and {SETTINGS_FILE} to {}\nedit the files, then preview the effect and activate the \
+             bundle:\n  {typed} policy simulate {shown}\n  {typed} policy activate {shown}",
             count(bundle.policies.len() as u64, "file"),
             directory.display(),
         )
@@ -69,7 +69,7 @@ pub fn write(global: &Global, directory: &Path, bundle: &Bundle) -> Result<(), F
     Ok(())
 }
 
-/// Finds a file in the directory that [`read`] would take for a part of the bundle.
+/// Finds an existing file in the directory that [`read`] would treat as part of the bundle.
 fn other_file(directory: &Path) -> Option<PathBuf> {
     let files = fs::read_dir(directory).ok()?.flatten();
     let mut files = files.map(|file| file.path());
@@ -81,8 +81,8 @@ fn other_file(directory: &Path) -> Option<PathBuf> {
     })
 }
 
-/// Checks the name of a policy, which may come from elsewhere. Its file must stay in the directory,
-/// and [`read`] must find it again.
+/// Validates an untrusted policy file name. The file must stay inside the directory, and [`read`] must be able to
+/// find it.
 fn is_policy_file(path: &Path) -> bool {
     let mut directories = path.parent().into_iter().flat_map(Path::components);
     let is_inside = directories.all(|it| matches!(it, Component::Normal(name) if !is_hidden(name)));
@@ -94,14 +94,14 @@ fn is_cedar(path: &Path) -> bool {
         .is_some_and(|it| it.eq_ignore_ascii_case(POLICY_EXTENSION))
 }
 
-/// Version control, editors and Kubernetes keep copies of files under such names.
+/// Returns true for dot-prefixed names, under which version control, editors and Kubernetes keep copies of files.
 fn is_hidden(name: &OsStr) -> bool {
     name.as_encoded_bytes().starts_with(b".")
 }
 
 fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
     fs::create_dir_all(directory)?;
-    // If two names are the same file, the second is refused.
+    // If two names map to the same file, writing the second one fails.
     let write = |name: &str, text: &str| {
         let file = directory.join(name);
         fs::create_dir_all(file.parent().unwrap_or(directory))?;
@@ -131,7 +131,7 @@ fn write_to(directory: &Path, bundle: &Bundle) -> std::io::Result<()> {
     write(SETTINGS_FILE, &(text + "\n"))
 }
 
-/// Content of `bundle.json`, beside the policies.
+/// The contents of `bundle.json`: everything except the policies.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Settings<'a> {
@@ -165,14 +165,14 @@ pub fn read(path: &Path) -> Result<Bundle, Failure> {
         [one, other, ..] => {
             let (one, other) = (one.display(), other.display());
             return Err(Failure::Usage(format!(
-                "both `{one}` and `{other}` exist: keep one of them"
+                "both `{one}` and `{other}` exist: remove one of them"
             )));
         }
     };
     if !bundle.policies.is_empty() {
         return Err(Failure::Usage(format!(
-            "`{}` has `policies`, which are files of their own in a directory: move each into one that ends in \
-             `.{POLICY_EXTENSION}`",
+            "`{}` contains `policies`, but a bundle directory stores policies as separate files: move each \
+             one to a `.{POLICY_EXTENSION}` file",
             settings_file.display()
         )));
     }
@@ -191,7 +191,8 @@ fn read_policies(
         |error| Failure::Usage(format!("cannot read the directory `{shown}`: {error}"));
     if parents.len() > DEPTH_MAX {
         return Err(Failure::Usage(format!(
-            "`{shown}` is more than {DEPTH_MAX} directories deep: move its policies up, or remove a link to itself"
+            "`{shown}` is more than {DEPTH_MAX} directories deep: move its policies up, or remove the \
+             symbolic link cycle"
         )));
     }
     for entry in fs::read_dir(directory).map_err(unreadable)? {
@@ -214,7 +215,7 @@ fn read_policies(
             policies.insert(parts.join("/"), input::lines(&file)?);
         } else if is_settings && !is_read {
             return Err(Failure::Usage(format!(
-                "`{}` would be ignored: a bundle has one `{SETTINGS_FILE}`, in its top directory",
+                "`{}` would be ignored: a bundle has a single `{SETTINGS_FILE}`, in its top-level directory",
                 file.display()
             )));
         }

@@ -1,5 +1,5 @@
-//! Finds rules that can never match: they name a skill or action that is not installed, or read an input that
-//! their actions do not expose.
+//! Finds rules that can never match because they refer to a skill or action that is not installed, or read an input
+//! that their actions do not expose.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -16,7 +16,7 @@ use crate::{api::Api, mcp::catalogue, session::Global};
 /// How long `policy check`, which also works offline, waits for a control plane.
 const REACHABLE_WITHIN: Duration = Duration::from_secs(5);
 
-/// Like [`warnings`], if a control plane is reachable. Otherwise it reports that the names were not checked.
+/// Returns the [`warnings`] if a control plane is reachable. Otherwise, warns that the names were not checked.
 pub async fn if_reachable(global: &Global, bundle: &Bundle) -> Vec<String> {
     let Ok(session) = global.session("admin") else {
         return unchecked(bundle);
@@ -28,7 +28,7 @@ pub async fn if_reachable(global: &Global, bundle: &Bundle) -> Vec<String> {
 fn unchecked(bundle: &Bundle) -> Vec<String> {
     let names_any = Engine::load(bundle).is_ok_and(|it| it.named_resources().next().is_some());
     let has_names = names_any || !bundle.limits.is_empty() || !bundle.inputs.is_empty();
-    let warning = "the names of skills, actions and inputs were not checked, because the installed ones cannot be listed";
+    let warning = "skill, action and input names were not checked, because the installed skills could not be listed";
     has_names.then(|| warning.to_owned()).into_iter().collect()
 }
 
@@ -44,8 +44,8 @@ async fn installed(api: &Api) -> Option<Vec<ActionSummary>> {
     }
 }
 
-/// The warnings about a bundle that may replace the active one: budgets that would restart, and rules that can
-/// never match.
+/// Returns the warnings about replacing the active bundle with this one: budgets that would reset, and rules that
+/// can never match.
 pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     let mut warnings = Vec::new();
     if !bundle.limits.is_empty()
@@ -57,7 +57,7 @@ pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
     warnings
 }
 
-/// One warning for each rule that can never match.
+/// Returns a warning for each rule that can never match.
 async fn unmatched(api: &Api, bundle: &Bundle) -> Vec<String> {
     let Ok(engine) = Engine::load(bundle) else {
         return Vec::new();
@@ -91,7 +91,7 @@ async fn unmatched(api: &Api, bundle: &Bundle) -> Vec<String> {
             .filter(|it| Some(it.action.as_str()) == action || slips(&it.uses, name) <= 2);
         let similar = similar.min_by_key(|it| slips(&it.uses, name));
         let hint = similar.map_or_else(String::new, |it| format!(": did you mean `{}`?", it.uses));
-        format!("{rule} names `{name}`, which is not installed{hint}")
+        format!("{rule} refers to `{name}`, which is not installed{hint}")
     };
     let skills: BTreeSet<&str> = installed.iter().map(|it| it.skill_key.as_str()).collect();
     unknown
@@ -102,8 +102,8 @@ async fn unmatched(api: &Api, bundle: &Bundle) -> Vec<String> {
         .collect()
 }
 
-/// A warning for each input that a policy reads and none of its actions exposes, and for each action that lacks an
-/// input that its limit counts by.
+/// Returns a warning for each input that a policy reads but none of its actions exposes, and for each action that
+/// does not expose an input that its limit counts by.
 fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) -> Vec<String> {
     let exposes =
         |action: &ActionSummary, input: &str| action.visible.iter().flatten().any(|it| it == input);
@@ -113,7 +113,8 @@ fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) 
         let mut exposing = installed.iter().filter(|it| exposes(it, input));
         if !exposing.any(|it| engine.considered(&it.skill_key, &it.action).contains(id)) {
             warnings.push(format!(
-                "policy `{id}` reads the input `{input}`, which no action that it covers exposes: {remedy}"
+                "policy `{id}` reads the input `{input}`, but none of the actions it covers exposes that \
+                 input: {remedy}"
             ));
         }
     }
@@ -137,7 +138,7 @@ fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) 
     warnings
 }
 
-/// A warning for each rule that names a split skill without one of its parts.
+/// Returns a warning for each rule that refers to a split skill but omits one of its parts.
 fn omitted_parts(named: &BTreeSet<(String, String)>, skills: &BTreeSet<&str>) -> Vec<String> {
     let mut warnings = Vec::new();
     for (rule, name) in named {
@@ -146,15 +147,16 @@ fn omitted_parts(named: &BTreeSet<(String, String)>, skills: &BTreeSet<&str>) ->
         };
         let parts = skills.iter().filter(|it| part_number(&key, it).is_some());
         let omitted = parts.filter(|it| !named.contains(&(rule.clone(), (**it).to_owned())));
-        warnings
-            .extend(omitted.map(|part| {
-                format!("{rule} names `{name}`, and does not cover its part `{part}`")
-            }));
+        warnings.extend(
+            omitted.map(|part| {
+                format!("{rule} refers to `{name}` but does not cover its part `{part}`")
+            }),
+        );
     }
     warnings
 }
 
-/// The rules of the active policy that can never match.
+/// Returns warnings for the rules of the active policy that can never match.
 pub async fn of_active(api: &Api) -> Vec<String> {
     match super::get(api, None, None).await {
         Ok(active) => unmatched(api, &active.bundle).await,
@@ -180,7 +182,7 @@ mod tests {
         let warnings = omitted_parts(&named, &["shop", "shop-part2", "shopping"].into());
         assert_eq!(
             warnings,
-            ["a names `shop`, and does not cover its part `shop-part2`"]
+            ["a refers to `shop` but does not cover its part `shop-part2`"]
         );
     }
 }

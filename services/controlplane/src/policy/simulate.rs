@@ -1,4 +1,4 @@
-//! `policy simulate`: how a bundle would have judged past executions, before it decides anything.
+//! `policy simulate`: evaluates past executions against a bundle before it is activated.
 
 use std::{
     collections::BTreeMap,
@@ -25,41 +25,38 @@ use crate::{
     user::missing,
 };
 
-/// Executions per answer.
+/// The number of executions per page.
 const PAGE: u32 = 200;
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// A directory of `*.cedar` and `bundle.json`, a whole bundle as one JSON file, or the hash of
-    /// one that `policy list` shows
+    /// A directory with `*.cedar` files and `bundle.json`, a single JSON bundle file, or a hash from `policy list`
     bundle: String,
-    /// Only this one
+    /// Evaluate only this execution
     #[arg(long, value_name = "ID")]
     execution: Option<ExecutionId>,
-    /// Only those whose plan uses this skill
+    /// Only executions whose plan uses this skill
     #[arg(long, value_name = "KEY")]
     skill: Option<SkillKey>,
-    /// Only those created at or after this: an instant, or how long ago, such as 90m, 24h or 7d
+    /// Only executions created at or after this time: a timestamp, or a relative time such as 90m, 24h or 7d
     #[arg(long, value_name = "WHEN", value_parser = instant)]
     since: Option<Timestamp>,
-    /// Only those created before this: an instant, or how long ago
+    /// Only executions created before this time: a timestamp or a relative time
     #[arg(long, value_name = "WHEN", value_parser = instant)]
     until: Option<Timestamp>,
-    /// How many of the changes to show, those that let more happen first; with `--json` all are told,
-    /// an answer a line
+    /// Number of changes to show, with more permissive ones first; `--json` prints all of them, one page per line
     #[arg(long, value_name = "N", default_value_t = 10)]
     show: usize,
 }
 
-/// The results so far.
+/// The accumulated results.
 #[derive(Default)]
 struct Sum {
     hash: Option<Digest>,
     judged: u64,
     provisional: u64,
     not_judged: BTreeMap<String, u64>,
-    /// The number of executions that changed from one ruling to another. Those that became looser
-    /// come first.
+    /// The number of executions for each change of verdict and risk tier. More permissive changes sort first.
     changed: BTreeMap<(Change, String, String), u64>,
     /// The newest changes of each kind.
     shown: BTreeMap<Change, Vec<ChangedVerdict>>,
@@ -92,13 +89,15 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         screen.line(&sum.told(screen, args.show));
     }
     if ended.is_err() && sum.judged > 0 {
-        screen.line(&screen.alert("older executions were not judged: it ended before"));
+        screen.line(
+            &screen.alert("the simulation stopped early, so older executions were not evaluated"),
+        );
     }
     ended?;
     match sum.changed.values().sum() {
         0 => Ok(()),
         changed => Err(Failure::Unsuccessful(format!(
-            "{} would have come out otherwise",
+            "{} would have had a different result",
             count(changed, "execution")
         ))),
     }
@@ -114,7 +113,7 @@ async fn all(
         let asked = session.api.ask(OperationName::PolicySimulate, input);
         let output: SimulateOutput = asked.await?;
         session.screen.part(&output);
-        // Later answers must not be older than this one.
+        // Later pages must be at least as recent as this one.
         input.at_least.clone_from(&output.position);
         input.cursor.clone_from(&output.next_cursor);
         sum.add(output, shown_max);
@@ -125,14 +124,14 @@ async fn all(
     }
 }
 
-/// Shows the progress, on a terminal only. With 0, it clears the line for the answer.
+/// Shows progress if standard error is a terminal. A count of 0 clears the line.
 fn progress(screen: Screen, judged: u64) {
     if screen.is_json() || !io::stderr().is_terminal() {
         return;
     }
     let text = match judged {
         0 => String::new(),
-        judged => format!("{} judged so far", count(judged, "execution")),
+        judged => format!("{} evaluated so far", count(judged, "execution")),
     };
     let _ = write!(io::stderr().lock(), "\r\u{1b}[K{text}");
 }
@@ -164,13 +163,13 @@ impl Sum {
             .map(|hash| format!("{} {hash}", screen.bold("bundle     ")));
         let mut lines: Vec<_> = hash.into_iter().collect();
         lines.push(format!(
-            "{} {}, {changed} of them otherwise",
-            screen.bold("judged     "),
+            "{} {}, {changed} with a different result",
+            screen.bold("evaluated  "),
             count(self.judged, "execution"),
         ));
         if self.provisional > 0 {
             lines.push(format!(
-                "{} {}: of some steps the inputs were never known, and may be judged more strictly",
+                "{} {}: the inputs of some steps were never known, so their actual verdicts may be stricter",
                 screen.bold("provisional"),
                 count(self.provisional, "execution"),
             ));
@@ -178,7 +177,7 @@ impl Sum {
         for (reason, number) in &self.not_judged {
             lines.push(format!(
                 "{} {}: {}",
-                screen.bold("not judged "),
+                screen.bold("skipped    "),
                 count(*number, "execution"),
                 plain(reason)
             ));
@@ -187,7 +186,7 @@ impl Sum {
             lines.push(String::new());
             lines.push(self.table(screen));
         }
-        // Looser rulings come first, so that one made by mistake is seen at once.
+        // More permissive changes come first, so that accidental ones stand out.
         let shown = self.shown.values().flatten().take(shown_max);
         for one in shown.clone() {
             lines.push(String::new());
@@ -196,7 +195,7 @@ impl Sum {
         let rest = changed.saturating_sub(shown.count() as u64);
         if rest > 0 {
             lines.push(String::new());
-            let told = format!("{rest} more: `--show` or `--json` shows them");
+            let told = format!("{rest} more: use `--show` or `--json` to see them");
             lines.push(screen.faint(&told));
         }
         lines.join("\n")
@@ -242,7 +241,7 @@ fn ruled(screen: Screen, verdict: &StepVerdict) -> String {
     ];
     parts.extend(verdict.approval.as_ref().map(|rule| {
         let eligible = rule.eligible.iter().map(|eligible| match eligible {
-            Eligible::Grant(grant) => format!("whoever has `{}`", plain(grant)),
+            Eligible::Grant(grant) => format!("anyone with `{}`", plain(grant)),
             Eligible::Principal(id) => plain(id.as_str()),
         });
         let deputies = rule.deputies.iter().map(|it| plain(&it.to_string()));
@@ -253,7 +252,7 @@ fn ruled(screen: Screen, verdict: &StepVerdict) -> String {
             seconds => format!("{seconds} s"),
         };
         let votes = count(u64::from(rule.quorum), "vote");
-        format!("{votes} of {} within {within}", eligible.join(" or "))
+        format!("{votes} from {} within {within}", eligible.join(" or "))
     }));
     if verdict.dynamic {
         parts.push("provisional".to_owned());
