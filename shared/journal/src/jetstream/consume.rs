@@ -1,5 +1,5 @@
-//! Durable consumption with one pull consumer per event and stream. Each consumer has a task that keeps one
-//! request for messages open at the broker, for as many messages as there is room for.
+//! Durable consumption with one pull consumer per event type and stream. Each consumer has a task that keeps one
+//! pull request open, sized to the free space in its queue.
 
 mod open;
 
@@ -37,44 +37,43 @@ use crate::{
     timer::Timer,
 };
 
-/// The time that a request for messages stays open. One heartbeat is added to it, so that the requests of
-/// different consumers do not end together. The broker requires at least two heartbeats per request.
+/// How long a pull request stays open. One heartbeat interval is added so that the requests of different consumers
+/// do not expire together. The broker requires at least two heartbeats per request.
 const PULL_EXPIRES: Duration = Duration::from_mins(1);
 
-/// The heartbeat interval of a clustered broker. After three missed heartbeats, the request counts as lost
-/// with its server. This detects the loss early enough for a takeover.
+/// The heartbeat interval for a clustered broker. After three missed heartbeats, the request is assumed lost with
+/// its server, which is early enough for a takeover.
 const HEARTBEAT: Duration = Duration::from_secs(4);
 
-/// The heartbeat interval of a single server, where a request is lost only together with the connection. Each
-/// heartbeat makes the broker search for a message again. For a rare event, the broker searches every subject
-/// of the stream, or everything stored since the last search, while appends wait. A purge triggers a search
-/// of everything stored since the last one, so the interval must not be longer either.
+/// The heartbeat interval for a single server, where a request can be lost only with the connection. Each heartbeat
+/// makes the broker search for a message again. For a rare event type, it scans every subject in the stream, or
+/// everything stored since the last search, while blocking appends. The interval must not be longer either, because
+/// a purge triggers a scan of everything stored since the last search.
 const HEARTBEAT_ALONE: Duration = Duration::from_secs(15);
 
-/// The difference between the heartbeat intervals of consecutive consumers. There are about 15 consumers.
-/// When all heartbeats came at the same instant, they blocked appends for 200 ms at 5,000 events per second;
-/// a single one blocks them for 15 ms.
+/// The offset between the heartbeat intervals of consecutive consumers. With about 15 consumers at 5,000 events per
+/// second, simultaneous heartbeats block appends for 200 ms, whereas a single one blocks them for 15 ms.
 const HEARTBEATS_APART: Duration = Duration::from_millis(330);
 
 /// The number of heartbeats that an executor receives within one `ack_wait`.
 const BEATS: u32 = 8;
 
-/// The longest silence that is not treated as a pause of this process. The executor relies on this limit,
-/// because it gives up a message after three quarters of `ack_wait`.
+/// Returns the longest gap between messages that is not treated as a pause of this process. The executor relies on
+/// this limit, because it abandons a message after three quarters of `ack_wait`.
 fn silent_max(ack_wait: Duration) -> Duration {
     ack_wait / 4
 }
 
-/// The wait for messages that the broker had sent before a stop. They arrive at once.
+/// The timeout for draining messages that the broker sent before a stop. They normally arrive immediately.
 const DRAIN_WITHIN: Duration = Duration::from_secs(2);
 
-/// The time allowed for creating a consumer, long enough for a leader election.
+/// The timeout for creating a consumer, long enough for a leader election.
 const CREATE_PATIENCE: Duration = Duration::from_secs(20);
 
-/// The time allowed for stopping the tasks. Other processes wait for the messages that these tasks hold.
+/// The timeout for stopping the tasks. Other processes are waiting for the messages that these tasks hold.
 const STOP_PATIENCE: Duration = Duration::from_secs(1);
 
-/// The delay before a message is delivered again if its payload cannot be read.
+/// The redelivery delay for a message whose payload cannot be read.
 const PAYLOAD_RETRY: Duration = Duration::from_secs(1);
 
 impl JetStreamJournal {
@@ -90,7 +89,7 @@ impl JetStreamJournal {
         let made = sources.into_iter().map(async |mut source| {
             let made = source.create(&self.link).await;
             made.map_err(|error| {
-                let doing = format!("make the consumer `{}`", source.consumer);
+                let doing = format!("create the consumer `{}`", source.consumer);
                 Unavailable::new(doing, error)
             })?;
             Ok::<_, Unavailable>(source)
@@ -122,7 +121,7 @@ impl JetStreamJournal {
         }))
     }
 
-    /// The number of events that make a service start new work and that no process has received yet.
+    /// Counts the events that start new work and have not yet been delivered to any process.
     pub(super) async fn pending(&self) -> Result<u64, Unavailable> {
         #[derive(Deserialize)]
         struct Info {
@@ -135,15 +134,16 @@ impl JetStreamJournal {
         });
         let asked = consumers.map(async |(stream, consumer)| {
             let info = self.link.consumer(&stream, &consumer, READ_PATIENCE).await;
-            let info: Option<Info> =
-                info.map_err(|error| Unavailable::new("ask what waits to be begun", error))?;
-            // A missing consumer means that no such service has ever started.
+            let info: Option<Info> = info.map_err(|error| {
+                Unavailable::new("count the executions waiting to start", error)
+            })?;
+            // A missing consumer means that the service has never started.
             Ok(info.map_or(0, |info| info.num_pending))
         });
         Ok(try_join_all(asked).await?.into_iter().sum())
     }
 
-    /// A copy of the journal for use in another task.
+    /// Returns a copy of the journal for use in another task.
     pub(super) fn parts(&self) -> Self {
         Self {
             link: self.link.clone(),
@@ -173,8 +173,8 @@ impl JetStreamJournal {
                 heartbeat: HEARTBEAT,
             })
         });
-        // The executor needs frequent heartbeats. It gets them with its timers, which are in a small stream
-        // where a search costs nothing.
+        // The executor needs frequent heartbeats. It gets them from its timer consumer, whose stream is small and
+        // cheap to search.
         let dispatches = spec.service == Service::Executor;
         let timers = spec.timers.then(|| Source {
             holds: Holds::Timers,
@@ -205,7 +205,7 @@ struct Source {
     consumer: String,
     filter: String,
     ack_wait: Duration,
-    /// The heartbeat interval, if the other sources rely on these heartbeats too.
+    /// The heartbeat interval, if the other sources also rely on these heartbeats.
     pulse: Option<Duration>,
     heartbeat: Duration,
 }
@@ -240,7 +240,7 @@ impl Source {
         Ok(())
     }
 
-    /// The index of this consumer among the consumers of the same stream.
+    /// Returns the index of this consumer among the consumers on the same stream.
     fn place(&self) -> u32 {
         let is_this =
             |(service, purpose, event)| name_for(service, purpose, event) == self.consumer;
@@ -257,24 +257,24 @@ struct Puller {
     queue: mpsc::Sender<Delivery>,
     open: Open,
     stopped: watch::Receiver<bool>,
-    /// The last instant when no message was waiting here. A message found later arrived after it.
+    /// The last time at which no message was waiting. Any message found later arrived after this time.
     seen_empty: Instant,
 }
 
-/// An open request for messages.
+/// An open pull request.
 struct PullRequest {
     /// The number of messages requested.
     batch: usize,
-    /// The reply subject. The broker reports the end of each request on its own subject.
+    /// The reply subject. Each request has its own, on which the broker reports its end.
     place: String,
     epoch: u64,
     reconnections: Reconnections,
 }
 
-/// The reason why a request for messages ended.
+/// Why a pull request ended.
 enum End {
     Spent,
-    /// The request failed. Check the consumer, then ask again on a new subscription.
+    /// The request failed. Check the consumer, then retry on a new subscription.
     Broken,
     Stopped,
 }
@@ -282,7 +282,7 @@ enum End {
 impl Puller {
     async fn run(mut self) {
         let mut pause = Pause::default();
-        // Kept across attempts until the consumer exists again.
+        // Held across attempts until the consumer exists again.
         let mut missing = None;
         loop {
             let Ok((inbox, mut subscriber)) = self.journal.link.inbox(".*").await else {
@@ -308,7 +308,7 @@ impl Puller {
                 let Source {
                     stream, consumer, ..
                 } = &self.source;
-                tracing::warn!(stream, consumer, %error, "cannot make the consumer again yet");
+                tracing::warn!(stream, consumer, %error, "cannot recreate the consumer yet");
             }
         }
     }
@@ -321,7 +321,7 @@ impl Puller {
         let mut number = 0_u64;
         loop {
             number += 1;
-            // Only this task fills the queue, so free room stays free.
+            // Only this task fills the queue, so its free capacity cannot shrink.
             let room = tokio::select! {
                 slot = self.queue.reserve() => slot.is_ok(),
                 _ = self.stopped.wait_for(|stopped| *stopped) => return End::Stopped,
@@ -377,7 +377,7 @@ impl Puller {
             let (began, mut is_back) = (Instant::now(), false);
             let message = tokio::select! {
                 message = next(from, self.source.heartbeat) => message,
-                // The open request was lost with the old connection, or will expire.
+                // The open request was lost with the old connection or will expire.
                 () = reconnections.next() => {
                     is_back = true;
                     None
@@ -385,7 +385,7 @@ impl Puller {
                 _ = self.stopped.wait_for(|stopped| *stopped) => return End::Stopped,
             };
             let Some((message, waited)) = message else {
-                // Messages that had already arrived are still delivered.
+                // Still deliver the messages that have already arrived.
                 while left > 0
                     && let Some(Some(message)) = unconstrained(from.next()).now_or_never()
                 {
@@ -409,20 +409,20 @@ impl Puller {
                     self.deliver(message, epoch).await;
                 }
                 Some(100) => {}
-                // The end of a request from before a reconnection, which the broker had kept.
+                // This status ends an earlier request that the broker kept across a reconnection.
                 Some(404 | 408) if message.subject.as_str() != place => {}
                 // This request expired, or there are no more messages for it.
                 Some(404 | 408) => return End::Spent,
-                // The broker would refuse the same request every time.
+                // Retrying the same request would fail again.
                 Some(400) => {
                     let Source {
                         stream, consumer, ..
                     } = &self.source;
                     let why = message.description.unwrap_or_default();
-                    tracing::error!(stream, consumer, why, "the broker gives no messages");
+                    tracing::error!(stream, consumer, why, "the broker rejected a pull request");
                     return End::Broken;
                 }
-                // The consumer was deleted, it moved to another leader, or nobody answers.
+                // The consumer was deleted, its leader changed, or there are no responders.
                 Some(_) => return End::Broken,
             }
         }
@@ -450,11 +450,11 @@ impl Puller {
                     epoch,
                     handle,
                 };
-                // Sending fails only if the whole consumption was dropped.
+                // Sending fails only if the `Consumption` was dropped.
                 let _ = self.queue.send(delivery).await;
             }
             Err(error) => {
-                tracing::warn!(%error, "a payload that is stored apart cannot be had yet");
+                tracing::warn!(%error, "cannot read a payload from the object store yet");
                 let _ = handle.retry_later(PAYLOAD_RETRY).await;
             }
         }
@@ -500,7 +500,7 @@ impl Puller {
         })
     }
 
-    /// Registers the messages that the broker had sent before it received the unsubscription.
+    /// Records the messages that the broker sent before it processed the unsubscribe.
     async fn drain(&self, mut subscriber: Subscriber) {
         if self.journal.link.end(&mut subscriber).await.is_err() {
             return;
@@ -513,8 +513,7 @@ impl Puller {
     }
 }
 
-/// The next message, and whether it had to be waited for. `None` if the broker misses three heartbeats. Safe
-/// to cancel.
+/// Returns the next message and whether it required waiting, or `None` after three missed heartbeats. Cancel-safe.
 async fn next(from: &mut Subscriber, heartbeat: Duration) -> Option<(BrokerMessage, bool)> {
     if let Some(message) = from.next().now_or_never() {
         return Some((message?, false));
@@ -537,7 +536,7 @@ impl Deliveries for Consumption {
     async fn next(&mut self) -> Delivery {
         match self.merged.next().await {
             Some(delivery) => delivery,
-            // All tasks have ended because the connection was closed on purpose.
+            // All tasks have exited because the connection was deliberately closed.
             None => std::future::pending().await,
         }
     }
@@ -549,11 +548,11 @@ impl Deliveries for Consumption {
 
     async fn stop(mut self: Box<Self>) -> Result<(), Unavailable> {
         self.stop.send_replace(true);
-        // The requests must end first, because returned messages would otherwise come back here.
+        // End the pull requests first, or the returned messages would be redelivered to this process.
         let ended = async { while self.tasks.join_next().await.is_some() {} };
         let _ = timeout(STOP_PATIENCE, ended).await;
         return_all(&self.link, &self.open).await?;
         let flushed = self.link.flush().await;
-        flushed.map_err(|error| Unavailable::new("give messages back", error))
+        flushed.map_err(|error| Unavailable::new("return messages for redelivery", error))
     }
 }

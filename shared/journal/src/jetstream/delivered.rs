@@ -1,11 +1,11 @@
-//! The numbers in the subjects of messages: the version of an event, and the data of a delivery.
+//! Parses the numbers in message subjects: event versions and delivery metadata.
 
 use async_nats::Message;
 use contracts::time::Timestamp;
 
-/// The data in the reply subject of a message from a consumer:
-/// `$JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<delivered>.<stream sequence>.<consumer
-/// sequence>.<nanoseconds since 1970>.<pending>…`.
+/// The metadata in the reply subject of a consumer message:
+/// `$JS.ACK.[<domain>.<account>.]<stream>.<consumer>.<delivered>.<stream sequence>.<consumer sequence>.<nanoseconds
+/// since 1970>.<pending>…`.
 pub(super) struct Delivered {
     /// The number of deliveries of this message, including this one.
     pub times: u64,
@@ -14,7 +14,7 @@ pub(super) struct Delivered {
     /// The sequence in the consumer.
     pub consumed: u64,
     pub stored_at: Timestamp,
-    /// The number of messages that the consumer had not yet sent at that time.
+    /// The number of messages that the consumer had not yet sent at the time of delivery.
     pub pending: u64,
 }
 
@@ -22,7 +22,7 @@ impl Delivered {
     pub fn of(message: &Message) -> Option<Self> {
         const NANOSECONDS_PER_MS: i64 = 1_000_000;
         let reply = message.reply.as_ref()?.strip_prefix("$JS.ACK.")?;
-        // Splits bytes, because `str::split` takes five times as long for such short tokens.
+        // Split on bytes, because `str::split` is five times slower for such short tokens.
         let tokens = reply.as_bytes().split(|byte| *byte == b'.');
         let with_domain = tokens.clone().count() >= 9;
         let skipped = if with_domain { 4 } else { 2 };
@@ -40,12 +40,12 @@ impl Delivered {
     }
 }
 
-/// The version in a subject. Also works for events that this version does not know.
+/// Parses the version from an event subject, including for unknown event types.
 pub(super) fn version_of(subject: &str) -> Option<u64> {
     digits(subject.as_bytes().split(|byte| *byte == b'.').nth(5)?)
 }
 
-/// Parses a decimal number from a token of a subject.
+/// Parses a subject token as a decimal number.
 pub(super) fn digits(token: &[u8]) -> Option<u64> {
     let (first, rest) = token.split_first()?;
     let digit = |byte: &u8| byte.is_ascii_digit().then(|| u64::from(byte - b'0'));

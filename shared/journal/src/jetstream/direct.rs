@@ -1,4 +1,4 @@
-//! Reading stored messages: many at once from any replica, or one from the leader.
+//! Reads stored messages, either in batches from any replica or singly from the leader.
 
 use std::{mem, panic::resume_unwind, time::Duration};
 
@@ -31,35 +31,35 @@ use crate::{
     stored::{Entry, Kept, Raw, Unreadable},
 };
 
-/// The longest pause between two messages of one answer.
+/// The maximum gap between two messages of one response.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// The most messages in one answer to [`crate::Journal::read`]. The broker refuses more.
+/// The maximum number of messages in one response to [`crate::Journal::read`]. The broker rejects larger batches.
 pub(super) const BATCH_MAX: usize = 1_000;
 
-/// The most bytes in one answer, so that large events do not fill the connection's buffer.
+/// The maximum size of one response, so that large events do not fill the connection's buffer.
 pub(super) const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The number of messages from which decoding moves to another thread. Decoding takes about ten microseconds
-/// per message, and moving the messages there and back costs as much as this many.
+/// The minimum batch size for decoding on another thread. Decoding takes about 10 µs per message, and the handoff
+/// costs as much as decoding this many.
 const DECODED_ELSEWHERE_MIN: usize = 16;
 
-/// A consumer with this many pending messages is reading old events.
+/// A consumer with at least this many pending messages is catching up.
 const BEHIND_FROM: u64 = 1024;
 
-/// The broker's text for a message that it does not find.
+/// The broker's status description for a missing message.
 const NOT_FOUND: &str = "Message Not Found";
 
 /// The result of a direct get for several messages.
 pub(super) enum Batch {
-    /// `complete` is true if nothing was held back.
+    /// `complete` is `true` if the response was not truncated.
     Messages { messages: Vec<Kept>, complete: bool },
-    /// The filters match more subjects than one answer may hold.
+    /// The filters match more subjects than one response can contain.
     TooMany,
 }
 
 impl JetStreamJournal {
-    /// The newest message of each subject that matches a filter, by sequence.
+    /// Reads the newest message of each subject that matches a filter, in sequence order.
     pub(super) async fn newest(
         &self,
         stream: &str,
@@ -71,7 +71,7 @@ impl JetStreamJournal {
         .await
     }
 
-    /// Like [`Self::newest`], but limited in bytes. The messages held back come after the returned ones.
+    /// Like [`Self::newest`], but with a size limit. Any omitted messages come after the returned ones.
     pub(super) async fn newest_within(
         &self,
         stream: &str,
@@ -90,8 +90,7 @@ impl JetStreamJournal {
     pub(super) async fn direct(&self, stream: &str, request: Value) -> Result<Batch, CallError> {
         let is_by_sequence = request.get("seq").is_some();
         let bytes = request.get("max_bytes").and_then(Value::as_u64);
-        // Requests without a limit read pieces of objects or parts of the archive, which take a few megabytes
-        // at most.
+        // Requests without a limit read object chunks or archive parts, which total a few megabytes at most.
         let pages = bytes.map_or(16, |bytes| bytes.div_ceil(PAGE_BYTES as u64));
         let pages = u32::try_from(pages).unwrap_or(u32::MAX).min(PAGES_AT_ONCE);
         // The semaphore is never closed.
@@ -122,8 +121,8 @@ impl JetStreamJournal {
                 }
                 Some(404) => {
                     let description = message.description.as_deref().unwrap_or_default();
-                    // Only these two texts mean that nothing is stored: the first for filters, the second for
-                    // a sequence beyond the end.
+                    // Only these two descriptions mean that nothing is stored: the first for filters, and the
+                    // second for a sequence past the end.
                     let is_end =
                         description == "No Results" || is_by_sequence && description == NOT_FOUND;
                     if messages.is_empty() && is_end {
@@ -150,7 +149,7 @@ impl JetStreamJournal {
         }
     }
 
-    /// The live events after a sequence, in order. Only the leader can say that there are none.
+    /// Reads the live events after a sequence, in order. An empty result is confirmed with the leader.
     pub(super) async fn read_live(
         &self,
         stream: StreamId,
@@ -176,7 +175,7 @@ impl JetStreamJournal {
         Ok(Vec::from_iter(next.map_err(unavailable)?))
     }
 
-    /// The last message that matches a filter, according to the leader.
+    /// Reads the last message that matches a filter from the leader.
     pub(super) async fn last_message(
         &self,
         stream: &str,
@@ -187,7 +186,7 @@ impl JetStreamJournal {
         Ok(found.map(|found| (found.sequence, found.raw)))
     }
 
-    /// The requested message, according to the leader.
+    /// Reads the requested message from the leader.
     pub(super) async fn leader_message(
         &self,
         stream: &str,
@@ -221,8 +220,8 @@ impl JetStreamJournal {
         }
     }
 
-    /// Decodes messages, and moves large batches to another thread. When a whole log is read, the
-    /// connection's thread cannot decode everything besides its own work.
+    /// Decodes messages, offloading large batches to another thread. When reading a whole log, the connection's
+    /// thread cannot decode everything in addition to its own work.
     pub(super) async fn entries(
         &self,
         stream: StreamId,
@@ -248,9 +247,9 @@ impl JetStreamJournal {
         Ok(entries)
     }
 
-    /// Like [`Self::entries`], for messages from a consumer. Large batches are decoded while the next
-    /// messages arrive. A reader that keeps up decodes on its own thread: memory that one thread allocates
-    /// and another frees costs a twentieth of the projector's CPU time.
+    /// Like [`Self::entries`], but for consumer messages. Large batches are decoded while the next messages arrive.
+    /// A reader that is caught up decodes on its own thread, because freeing memory allocated by another thread
+    /// costs 5% of the projector's CPU time.
     pub(super) async fn arrived(
         &self,
         stream: StreamId,
@@ -265,8 +264,8 @@ impl JetStreamJournal {
         Ok(Decoding::Done(self.entries_here(stream, found).await?))
     }
 
-    /// Decodes a message, and first loads its payload if that is stored separately. The caller adds the time
-    /// of storage.
+    /// Decodes a message, first loading its payload if it is stored separately. The caller adds the storage
+    /// timestamp.
     pub(super) async fn entry(
         &self,
         position: Position,
@@ -276,7 +275,7 @@ impl JetStreamJournal {
             return Ok(Entry::new(position, raw));
         };
         if !raw.payload.is_empty() {
-            // The hash covers an empty payload, so this payload is not from our writers.
+            // The hash covers an empty payload, so this payload did not come from the control plane.
             let recorded = Err(Unreadable::NotEmpty { digest });
             return Ok(Entry {
                 position,
@@ -318,7 +317,7 @@ impl Decoding {
         Self::Elsewhere(spawn_blocking(decode))
     }
 
-    /// The decoded entries. Call it only once; it is safe to cancel.
+    /// Returns the decoded entries. Cancel-safe, but must not be called again after it completes.
     pub async fn entries(&mut self) -> Vec<Entry> {
         match self {
             Self::Done(entries) => mem::take(entries),
@@ -345,7 +344,8 @@ impl From<Arrived> for Kept {
     }
 }
 
-/// Reads each header only once, because a replay passes millions of messages through this function.
+/// Converts a direct get response. Reads each header only once, because a replay passes millions of messages
+/// through this function.
 fn direct_message(message: Message) -> Result<Kept, CallError> {
     let (mut sequence, mut subject, mut stored_at) = (None, None, None);
     let mut headers = Vec::new();
@@ -380,6 +380,8 @@ fn direct_message(message: Message) -> Result<Kept, CallError> {
                 raw,
             })
         }
-        (Some(_) | None, _) => Err(CallError::Answer("a message without position".to_owned())),
+        (Some(_) | None, _) => Err(CallError::Answer(
+            "a message has no sequence or subject".to_owned(),
+        )),
     }
 }

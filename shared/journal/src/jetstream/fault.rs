@@ -1,4 +1,4 @@
-//! Asking the broker whether the log is usable.
+//! Checks with the broker whether the log is usable.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::{
     layout::{ARCHIVE, OBJECTS, TIMERS},
 };
 
-/// The time limit for the broker's answers. Kubernetes waits one second for the process.
+/// The timeout for the broker's responses. A Kubernetes probe waits one second.
 const ANSWERED_WITHIN: Duration = Duration::from_millis(800);
 
 impl JetStreamJournal {
@@ -47,7 +47,7 @@ impl JetStreamJournal {
         }
     }
 
-    /// Returns true if a stream has a leader, and if enough of its replicas are online to store a message.
+    /// Returns `true` if a stream has a leader and enough online replicas to store a message.
     async fn is_led(&self, stream: &str) -> bool {
         #[derive(Deserialize)]
         struct Info {
@@ -55,7 +55,7 @@ impl JetStreamJournal {
         }
         #[derive(Deserialize)]
         struct Cluster {
-            /// Absent if another server answers because there is no leader.
+            /// Absent if there is no leader and another server responded.
             leader: Option<String>,
             #[serde(default)]
             replicas: Vec<Replica>,
@@ -71,21 +71,20 @@ impl JetStreamJournal {
             return false;
         };
         info.cluster.is_none_or(|Cluster { leader, replicas }| {
-            // The list holds the followers only, without the leader.
+            // The list contains only the followers.
             let away = replicas.iter().filter(|other| other.offline).count();
             leader.is_some_and(|leader| !leader.is_empty()) && away * 2 <= replicas.len()
         })
     }
 
-    /// Returns true if a stream would store an event, or `None` if nobody answers for it. The request is a
-    /// batch whose name is too long. The broker checks for free space before it refuses the name, and stores
-    /// nothing.
+    /// Returns whether a stream can store an event, or `None` if it does not respond. The probe is a batch whose ID
+    /// is too long: the broker checks for free space before it rejects the ID, and stores nothing.
     async fn stores(&self, stream: StreamId) -> Option<bool> {
-        /// A name one byte longer than the broker accepts.
+        /// A batch ID longer than the broker accepts.
         const NAME: &str = "this-name-is-too-long-for-a-batch-so-that-nothing-is-ever-stored-x";
         /// "atomic publish batch ID is invalid"
         const TOO_LONG: u16 = 10179;
-        // Every service may write incidents. The catalogue has no event that every service may write.
+        // Every service may write incidents. The catalog has no event type that every service may write.
         let Some(shard) = self.count.shard_in(stream) else {
             return Some(true);
         };
@@ -98,7 +97,7 @@ impl JetStreamJournal {
         let asking = self.link.call(&subject, Some(headers), Bytes::new());
         let answer = match timeout(ANSWERED_WITHIN, asking).await {
             Ok(Ok(answer)) => parse_answer::<IgnoredAny>(&answer.payload),
-            // A process that only reads needs no free space.
+            // A read-only process needs no free space.
             Ok(Err(CallError::Forbidden(_))) => return Some(true),
             Ok(Err(_)) | Err(_) => return None,
         };

@@ -1,5 +1,5 @@
-//! Following the log live, with one short-lived push consumer per stream. Events that are purged before they
-//! are read come from the archive.
+//! Tails the log with one ephemeral push consumer per stream. Events that are purged before they are read are
+//! loaded from the archive.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -34,18 +34,18 @@ use crate::{
     tail::{Scope, Tail, TailError},
 };
 
-/// The most messages that are decoded and handed on together, and the size in bytes at which such a run is
-/// full. A message whose payload is stored separately ends its run.
+/// The maximum number of messages, and the size in bytes, of a run (a batch that is decoded and forwarded
+/// together). A message whose payload is stored separately ends its run.
 const RUN_MAX: usize = 256;
 const RUN_BYTES: usize = 1024 * 1024;
 
-/// The most runs that wait for the reader, over all streams, and their total size in KiB. The size is limited
-/// because hundreds of inline events may be large, and a separately stored payload has up to 32 MiB. Messages
-/// that arrive in the meantime make the next run longer.
+/// The maximum number of runs queued for the reader across all streams, and their maximum total size in KiB. The
+/// size is limited because hundreds of inline events can be large, and a separately stored payload can be up to 32
+/// MiB. Messages that arrive in the meantime are added to the next run.
 const QUEUE: usize = 16;
 const QUEUE_KIB_MAX: u32 = 16 * 1024;
 
-/// More sequences than a purge can remove while a consumer is being created.
+/// An upper bound on the sequences that a purge can remove while a consumer is being created.
 const PURGE_AHEAD: u64 = 65_536;
 
 impl JetStreamJournal {
@@ -102,8 +102,8 @@ impl JetStreamJournal {
         }))
     }
 
-    /// The first live sequence, and the first consumer if it can be created now. A caller without the
-    /// permission gets an error here, instead of waiting forever.
+    /// Returns the first live sequence, and the initial consumer if it can be created now. A caller without
+    /// permission gets an error here instead of waiting forever.
     async fn begin_at(
         &self,
         stream: StreamId,
@@ -136,26 +136,26 @@ struct Follower {
     journal: JetStreamJournal,
     stream: StreamId,
     aggregate: Option<AggregateId>,
-    /// Empty if all events are wanted.
+    /// The subject filters. Empty to follow all events.
     filters: Vec<String>,
-    /// The last sequence that was handed on.
+    /// The last sequence forwarded to the reader.
     reached: u64,
     /// The first live sequence when the stream was last checked.
     live_from: u64,
-    /// True if that check was only a moment ago.
+    /// Whether that check has only just happened.
     is_first: bool,
-    /// The consumer created during that check, if it is not in use yet.
+    /// The consumer created during that check, until it is used.
     first: Option<Pushed>,
     /// Set while the stream cannot be followed.
     missing: Option<One>,
-    /// The version of the last event handed on, if one aggregate is followed.
+    /// The version of the last forwarded event, when following a single aggregate.
     version: Option<u64>,
     queue: mpsc::Sender<Waiting>,
-    /// Room for waiting entries, in KiB.
+    /// The remaining queue capacity, in KiB.
     room: Arc<Semaphore>,
 }
 
-/// Entries, and the room that they occupy until they are taken.
+/// Queued entries and the capacity that they occupy until they are read.
 struct Waiting {
     entries: Decoding,
     _room: OwnedSemaphorePermit,
@@ -167,7 +167,7 @@ impl Follower {
         while !self.queue.is_closed() {
             let reached = self.reached;
             if let Err(error) = self.follow().await {
-                tracing::debug!(stream = self.stream.name(), %error, "following begins again");
+                tracing::debug!(stream = self.stream.name(), %error, "restarting the stream follower");
             }
             self.is_first = false;
             if self.reached > reached {
@@ -177,7 +177,7 @@ impl Follower {
         }
     }
 
-    /// Reads purged events from the archive, and creates a consumer for the events after them.
+    /// Reads purged events from the archive and creates a consumer for the events after them.
     async fn begin(&mut self) -> Result<Pushed, CallError> {
         let mut first = self.first.take();
         if is_archived(self.stream) && !self.is_of_live() && self.reached + 1 < self.live_from {
@@ -185,7 +185,7 @@ impl Follower {
             let read = self.read_archive().await;
             read.inspect_err(|error| {
                 let (stream, after) = (self.stream.name(), self.reached);
-                tracing::warn!(stream, after, %error, "what is purged cannot be read yet");
+                tracing::warn!(stream, after, %error, "cannot read purged events from the archive yet");
             })?;
         }
         let (link, after) = (&self.journal.link, self.reached);
@@ -208,8 +208,8 @@ impl Follower {
         if self.has_lost(pushed.begins_at).await? {
             return Ok(());
         }
-        // All pending events of an aggregate may be purged before the broker sends them. No message would
-        // then reveal the gap.
+        // All pending events of an aggregate may be purged before the broker sends them, in which case no message
+        // would reveal the gap.
         let was_pending = pushed.pending;
         let mut held_back = false;
         loop {
@@ -257,14 +257,13 @@ impl Follower {
         }
     }
 
-    /// Returns true if no event can be missing between the last message and this one.
+    /// Returns `true` if no event can be missing between the previous message and this one.
     fn is_next(&self, arrived: &Arrived, run: &Run, was_pending: u64) -> bool {
         match (&self.aggregate, run.version) {
             (None, _) => arrived.delivered.sequence == run.reached + 1,
             (Some(_), Some(before)) => arrived.version == Some(before + 1),
             (Some(_), None) if arrived.version == Some(1) => true,
-            // Earlier events of the aggregate were live when the consumer was created, and the purge was far
-            // away from them.
+            // The aggregate's earlier events were live when the consumer was created, and far ahead of the purge.
             (Some(_), None) => {
                 let is_far = self.live_from == 1 || self.live_from + PURGE_AHEAD < run.reached;
                 was_pending == 0 || (self.is_first && is_far)
@@ -272,13 +271,12 @@ impl Follower {
         }
     }
 
-    /// Returns true if only live events are wanted.
+    /// Returns `true` if only live events were requested.
     fn is_of_live(&self) -> bool {
         self.aggregate.is_none() && !self.filters.is_empty()
     }
 
-    /// Returns true if events between the last one reached and `sequence` are purged. They must then be read
-    /// from the archive.
+    /// Returns `true` if events between `reached` and `sequence` were purged and must be read from the archive.
     async fn has_lost(&mut self, sequence: u64) -> Result<bool, CallError> {
         if !is_archived(self.stream) || self.is_of_live() || sequence <= self.reached + 1 {
             return Ok(false);
@@ -288,7 +286,7 @@ impl Follower {
         Ok(self.reached + 1 < self.live_from)
     }
 
-    /// Hands on purged events from the archive.
+    /// Forwards purged events from the archive.
     async fn read_archive(&mut self) -> Result<(), CallError> {
         if let Some(aggregate) = self.aggregate.clone() {
             let entries = self.journal.archived_after(&aggregate, self.reached).await;
@@ -326,7 +324,7 @@ impl Follower {
         let entries = self.journal.arrived(self.stream, arrived).await;
         let entries = entries.map_err(|error| client(&error))?;
         if let Decoding::Done(entries) = &entries {
-            // Payloads that were stored separately are now included.
+            // The size now includes payloads that were stored separately.
             bytes = bytes_of(entries);
         }
         self.wait(entries, reached, bytes).await?;
@@ -349,11 +347,11 @@ impl Follower {
         bytes: usize,
     ) -> Result<(), CallError> {
         let kib = u32::try_from(bytes.div_ceil(1024)).unwrap_or(u32::MAX);
-        // A run larger than the whole limit waits until all the room is free.
+        // A run larger than the whole limit waits until the queue is empty.
         let room = Arc::clone(&self.room).acquire_many_owned(kib.clamp(1, QUEUE_KIB_MAX));
         let room = tokio::select! {
             room = room => room.map_err(|error| CallError::Client(error.to_string()))?,
-            () = self.queue.closed() => return Err(CallError::Client("nobody reads".to_owned())),
+            () = self.queue.closed() => return Err(CallError::Client("the reader was dropped".to_owned())),
         };
         let waiting = Waiting {
             entries,
@@ -363,17 +361,17 @@ impl Follower {
             self.reached = reached;
             Ok(())
         } else {
-            Err(CallError::Client("nobody reads".to_owned()))
+            Err(CallError::Client("the reader was dropped".to_owned()))
         }
     }
 }
 
-/// Consecutive messages without a gap.
+/// A batch of consecutive messages with no gaps.
 struct Run {
     arrived: Vec<Arrived>,
-    /// The sequence of the last message in this run, or the last one handed on if the run is empty.
+    /// The sequence of the last message in this run, or of the last forwarded message if the run is empty.
     reached: u64,
-    /// The version of that event, if one aggregate is followed.
+    /// The version of that event, when following a single aggregate.
     version: Option<u64>,
     bytes: usize,
 }
@@ -401,11 +399,11 @@ impl Run {
     }
 }
 
-/// The reason why a run ends.
+/// Why a run ended.
 enum Then {
     /// No more messages have arrived.
     Wait,
-    /// The next message does not directly follow.
+    /// There is a gap before the next message.
     Gap(Arrived),
     Control(Control),
 }
@@ -420,16 +418,16 @@ fn client(error: &Unavailable) -> CallError {
 
 struct Following {
     runs: mpsc::Receiver<Waiting>,
-    /// The run taken last, until it is decoded.
+    /// The most recently dequeued run, while it is being decoded.
     coming: Option<Waiting>,
-    /// Entries of the previous run that are not read yet.
+    /// Unread entries from the previous run.
     taken: VecDeque<Entry>,
     /// The tasks are aborted when this is dropped.
     _tasks: JoinSet<()>,
 }
 
 impl Following {
-    /// Waits until entries are available. Safe to cancel.
+    /// Waits until entries are available. Cancel-safe.
     async fn take(&mut self) {
         while self.taken.is_empty() {
             if self.coming.is_none() {
@@ -437,14 +435,14 @@ impl Following {
             }
             match &mut self.coming {
                 Some(coming) => self.taken = coming.entries.entries().await.into(),
-                // All tasks have ended because the connection was closed on purpose.
+                // All tasks have exited because the connection was deliberately closed.
                 None => pending().await,
             }
             self.coming = None;
         }
     }
 
-    /// The next run, if it has already arrived and is decoded.
+    /// Returns the next run if it has already arrived and been decoded.
     fn take_more(&mut self) -> Option<Vec<Entry>> {
         if self.coming.is_none() {
             self.coming = self.runs.try_recv().ok();

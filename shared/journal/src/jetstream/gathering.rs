@@ -1,5 +1,5 @@
-//! Gathered appends for a program with a connection of its own, such as the bare traffic of `bench`. It sends
-//! the appends that cannot be gathered itself.
+//! Group commit for a client that has its own connection, such as the raw traffic mode of `bench`. The client
+//! itself sends any appends that cannot be grouped.
 
 use async_nats::HeaderMap;
 use bytes::Bytes;
@@ -14,17 +14,17 @@ use super::{
 };
 use crate::layout::StreamCount;
 
-/// Appends of concurrent callers, stored in few commits.
+/// Groups the appends of concurrent callers into few commits.
 pub struct Gathering {
     link: Link,
     groups: Groups,
     count: StreamCount,
 }
 
-/// The result of a gathered append.
+/// The result of a grouped append.
 pub enum Gathered {
     Stored,
-    /// The event must be sent by itself. If there is a turn, the next commit waits until it is dropped.
+    /// The event must be sent individually. If there is a turn, the next commit waits until it is dropped.
     Alone(Option<Turn>),
 }
 
@@ -41,7 +41,8 @@ impl Gathering {
         })
     }
 
-    /// Adds an event to the next commit, and waits for the result. `headers` include the guard.
+    /// Adds an event to the next commit and waits for the result. `headers` must include the optimistic concurrency
+    /// check.
     pub async fn append(
         &self,
         aggregate: &AggregateId,

@@ -1,12 +1,13 @@
-//! Storing appends of concurrent executions in one commit, for logs where every commit is an fsync.
+//! Group commit: stores the appends of concurrent executions in one commit, for logs where every commit is an
+//! fsync.
 //!
-//! A server fsyncs each append separately, one after the other within a stream. Events that arrive while a
-//! stream commits are gathered, and the next commit stores all of them as one atomic batch. No event waits
-//! for others to arrive: if no commit is running, an event is sent at once and alone.
+//! A server fsyncs the appends to a stream one at a time. Events that arrive during a commit are queued, and the
+//! next commit stores them all as one atomic batch. Events never wait for a batch to fill: if no commit is running,
+//! an event is sent immediately on its own.
 //!
-//! A batch is stored as a whole or not at all, but nothing relies on that. The broker can refuse a batch
-//! without naming the event at fault, and the outcome can be unknown. In both cases each event is then sent
-//! and judged by itself. If the broker does not check the guards inside a batch, no batches are used.
+//! A batch is atomic, but nothing relies on that. The broker can reject a batch without identifying the offending
+//! event, and the outcome can be unknown. In both cases each event is then resent and checked individually. Batches
+//! are not used if the broker does not enforce optimistic concurrency checks inside them.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -30,80 +31,80 @@ use super::{
     versions::Batches,
 };
 
-/// The number of events from which a batch pays. Fewer events are sent separately, all at once.
+/// The minimum number of events for which a batch is worthwhile. Fewer events are sent individually and
+/// concurrently.
 ///
-/// A batch has a fixed cost: the server creates a store for it and fsyncs four times, while a single event is
-/// fsynced once. With an fsync of 0.2 ms, a batch takes 3 ms and an event 0.25 ms, so a batch pays from 12
-/// events on. With an fsync of 1.7 ms, a batch takes 10 ms and an event 1.9 ms, so it pays from 6 on. At 8
-/// the loss is small on either disk: 2,700 appends/s instead of 3,800 on the fast one, 800 instead of 520 on
-/// the slow one. With three replicas, 16 events in a group reach between a fifth and a half more appends per
-/// second than 16 separate ones.
+/// A batch has a fixed cost: the server creates a store for it and fsyncs four times, compared with once for a
+/// single event. With a 0.2 ms fsync, a batch takes 3 ms and an event 0.25 ms, so the break-even point is 12
+/// events. With a 1.7 ms fsync, a batch takes 10 ms and an event 1.9 ms, so it is 6. A threshold of 8 is a
+/// reasonable compromise: 2,700 appends/s instead of 3,800 on the fast disk, and 800 instead of 520 on the slow
+/// one. With three replicas, a group of 16 events achieves 20% to 50% more appends per second than 16 individual
+/// appends.
 const GROUP_EVENTS_MIN: usize = 8;
 
 /// The number of events at which a batch is full. The server accepts 1,000.
 ///
-/// Batches of 64, 128, 256 and 512 events reach 10,000, 18,600, 26,000 and 33,000 appends/s. Doubling the
-/// size again brings only a fifth more, but blocks the stream for twice as long: 512 events take 15 ms on a
-/// fast disk, and 80 ms on a busy one.
+/// Batches of 64, 128, 256 and 512 events achieve 10,000, 18,600, 26,000 and 33,000 appends/s. Doubling the size
+/// again gains only 20% but blocks the stream for twice as long. 512 events take 15 ms on a fast disk and 80 ms on
+/// a busy one.
 const GROUP_EVENTS_MAX: usize = 512;
 
-/// The largest total size of the events in a batch, unless a single event is larger. 512 events of typical
-/// size take about half of it.
+/// The maximum total size of a batch, unless a single event is larger. 512 typical events use about half of it.
 const GROUP_BYTES_MAX: usize = 1024 * 1024;
 
-/// The number of decisions, each with at most [`crate::append::TOGETHER_MAX`] events, that may wait for a
-/// stream while it commits. Further callers wait until there is room.
+/// The maximum number of decisions, each with at most [`crate::append::TOGETHER_MAX`] events, queued for a stream
+/// during a commit. Further callers wait for space in the queue.
 const WAITING_EVENTS_MAX: usize = 1_024;
 
-/// The time without batches after a server was too old for one. The stream may get a newer leader, and the
-/// broker does not announce that.
+/// How long batching is disabled after a server reports that it is too old. The stream may later get a newer
+/// leader, which the broker does not announce.
 const TOO_OLD_FOR: Duration = Duration::from_mins(1);
 
 /// An event as it is sent to the broker.
 pub(super) struct Guarded {
     pub aggregate: AggregateId,
     pub subject: String,
-    /// Includes the guard.
+    /// The headers, including the optimistic concurrency check.
     pub headers: HeaderMap,
     pub payload: Bytes,
-    /// The size of subject, headers and payload together.
+    /// The total size of the subject, headers and payload.
     pub bytes: usize,
 }
 
 /// The result for the events of one decision in a group.
 pub(super) enum Outcome {
-    /// The sequence of the first event. The others follow directly.
+    /// The sequence of the first event. The others follow consecutively.
     Stored(u64),
-    /// The events must be sent separately. If there is a turn, the next commit waits for their first attempt.
+    /// The events must be sent individually. If there is a turn, the next commit waits for their first attempt.
     Alone(Option<Turn>),
 }
 
-/// The result of a group, for metrics.
+/// The result of a group commit, for metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
     Stored,
-    /// The broker refused the batch, and each event was sent separately.
+    /// The broker rejected the batch, and each event was sent individually.
     Refused,
-    /// There was no usable answer, and each event was sent separately.
+    /// There was no usable response, and each event was sent individually.
     Unknown,
 }
 
-/// A callback that receives the number of events in a group, and the result.
+/// A callback that receives the event count and result of each group commit.
 pub(super) type Observer = Arc<OnceLock<Box<dyn Fn(u32, Fate) + Send + Sync>>>;
 
-/// Marks a running commit. The next commit of the stream waits until all clones are dropped.
+/// A guard for a running commit. The stream's next commit waits until all clones are dropped.
 #[derive(Clone)]
 pub struct Turn {
     _held: Arc<oneshot::Sender<Infallible>>,
 }
 
-/// One queue per stream, with one commit at a time. The server runs the commits of a stream one after the
-/// other, so two concurrent commits would only split the events. With 64 events in flight, two groups of 32
-/// reach 40 % fewer appends per second than one group of 64. With 256 in flight, two groups of 128 reach 37 %
-/// fewer than one of 256.
+/// One queue per stream, with one commit at a time. The server serializes a stream's commits, so concurrent commits
+/// would only split the events into smaller groups. With 64 events in flight, two groups of 32 achieve 40% fewer
+/// appends per second than one group of 64. With 256 in flight, two groups of 128 achieve 37% fewer than one of
+/// 256.
 pub(super) struct Groups {
     lines: BTreeMap<StreamId, mpsc::Sender<Waiting>>,
-    /// Each queue holds a receiver until it is empty.
+    /// The shutdown signal. Each queue holds a receiver until it has drained.
     closing: watch::Sender<bool>,
     pub observer: Observer,
 }
@@ -112,13 +113,13 @@ struct Waiting {
     /// The consecutive events of one decision.
     events: Vec<Guarded>,
     begun: Begun,
-    /// True if the previous group contains an event of the same aggregate.
+    /// Whether the previous group contains an event of the same aggregate.
     follows: bool,
     answer: oneshot::Sender<Outcome>,
 }
 
 impl Groups {
-    /// `takes_pipelines` is true if the streams of this log accept pipelines.
+    /// Starts a queue for each stream. `takes_pipelines` is whether this log's streams accept pipelines.
     pub fn start(
         link: &Link,
         streams: impl IntoIterator<Item = StreamId>,
@@ -148,7 +149,7 @@ impl Groups {
         }
     }
 
-    /// Adds the events of one decision to the next commit, and waits for its result.
+    /// Adds the events of one decision to the next commit and waits for the result.
     pub async fn join(&self, stream: StreamId, events: Vec<Guarded>, begun: Begun) -> Outcome {
         let alone = Outcome::Alone(None);
         let Some(line) = self.lines.get(&stream) else {
@@ -167,7 +168,7 @@ impl Groups {
         }
     }
 
-    /// Commits the waiting events, as far as the time allows. Events that come later must be sent separately.
+    /// Commits the queued events, up to a timeout. Later events must be sent individually.
     pub async fn close(&self) {
         self.closing.send_replace(true);
         let _ = timeout(TRY_TIMEOUT, self.closing.closed()).await;
@@ -178,12 +179,12 @@ impl Groups {
 struct Line {
     link: Link,
     takes_pipelines: bool,
-    /// The instant when a server reported that it is too old, and the epoch of that connection.
+    /// When a server reported that it is too old, and the connection epoch at that time.
     too_old: Option<(Instant, u64)>,
     has_warned: bool,
     names: Names,
     joining: mpsc::Receiver<Waiting>,
-    /// Decisions that did not fit into the previous group. They come first in the next one.
+    /// Decisions that did not fit in the previous group. They go first in the next one.
     left: VecDeque<Waiting>,
     observer: Observer,
 }
@@ -194,7 +195,7 @@ impl Line {
             if self.left.is_empty() {
                 let next = tokio::select! {
                     next = self.joining.recv() => next,
-                    // Closing stops new events, while those already in the queue can still be received.
+                    // Closing rejects new events, but queued ones can still be received.
                     _ = closing.wait_for(|closing| *closing), if !self.joining.is_closed() => {
                         self.joining.close();
                         continue;
@@ -205,17 +206,17 @@ impl Line {
             }
             let round = self.take();
             self.commit(round).await;
-            // Lets the callers that just got an answer add their next events. Otherwise the next commit would
-            // hold only the first.
+            // Let the callers that just got a result queue their next events. Otherwise the next commit would
+            // contain only the first of them.
             tokio::task::yield_now().await;
         }
     }
 
-    /// Selects the events of the next commit.
+    /// Selects the events for the next commit.
     ///
-    /// INVARIANT: all events of an aggregate in a group come from one decision. Otherwise the server could
-    /// store the same version twice. Also, a version that did not wait for the one before it is most likely
-    /// another writer's, and would get the whole group refused.
+    /// INVARIANT: all events of an aggregate in a group come from one decision. Otherwise the server could store
+    /// the same version twice. In addition, a version that did not wait for its predecessor most likely comes from
+    /// another writer, and would cause the whole group to be rejected.
     fn take(&mut self) -> Round {
         let mut round = Round::default();
         let (mut aggregates, mut bytes) = (BTreeSet::new(), 0);
@@ -225,12 +226,11 @@ impl Line {
             let Some(next) = next.or_else(|| self.joining.try_recv().ok()) else {
                 break;
             };
-            // The caller has given up. Not sending the event keeps its outcome from staying unknown for
-            // longer.
+            // The caller has given up. Skip the event so that its outcome does not stay unknown for longer.
             if next.answer.is_closed() {
                 continue;
             }
-            // A separate append checks the log first, or refuses the event.
+            // An individual append checks the log first or rejects the event.
             if next.begun.is_over(&self.link) {
                 round.alone.push(next);
                 continue;
@@ -283,12 +283,12 @@ impl Line {
             self.commit_together(group, batches, &turn).await;
         }
         drop(turn);
-        // The timeout covers a caller that holds its turn but is not polled. It delays the others for one
-        // attempt at most.
+        // The timeout covers a caller that holds its turn but is not being polled. Such a caller delays the others
+        // by at most one attempt.
         let _ = timeout(TRY_TIMEOUT, ended).await;
     }
 
-    /// The kind of batch that may be sent now.
+    /// Returns the kind of batch that may currently be sent.
     fn batches(&mut self) -> Batches {
         let is_too_old =
             |(at, epoch): (Instant, u64)| at.elapsed() < TOO_OLD_FOR && epoch == self.link.epoch();
@@ -306,8 +306,9 @@ impl Line {
         if !self.has_warned {
             self.has_warned = true;
             tracing::warn!(
-                "events are appended one by one, which is slower: a batch may write a version twice on this \
-                 nats-server. Install 2.15.1 on each server, and run `controlplane install` again"
+                "appending events one at a time, which is slower, because a batch could write a version \
+                 twice on this nats-server. Install 2.15.1 on every server and run `controlplane install` \
+                 again"
             );
         }
     }
@@ -340,13 +341,13 @@ impl Line {
                 }
             }
             Err(error) => {
-                tracing::debug!(%error, events = count, "a group is not stored as one");
+                tracing::debug!(%error, events = count, "group commit failed");
                 if error.api_code() == Some(TOO_OLD) {
                     self.too_old = Some((Instant::now(), self.link.epoch()));
                     self.warn();
                 }
-                // If the outcome is unknown, each event may take long to check, so the next commit does not
-                // wait for them.
+                // If the outcome is unknown, checking each event may be slow, so the next commit does not wait for
+                // them.
                 let turn = (fate == Fate::Refused).then_some(turn);
                 dismiss(answers.into_iter().map(|(_, answer)| answer), turn);
             }
@@ -357,7 +358,7 @@ impl Line {
 #[derive(Default)]
 struct Round {
     group: Vec<Waiting>,
-    /// Decisions to be sent separately, not as part of the group.
+    /// Decisions to send individually, outside the group.
     alone: Vec<Waiting>,
 }
 
@@ -367,7 +368,7 @@ impl Round {
     }
 }
 
-/// Tells each caller to send its events separately.
+/// Notifies each caller that it must send its events individually.
 fn dismiss(answers: impl IntoIterator<Item = oneshot::Sender<Outcome>>, turn: Option<&Turn>) {
     for answer in answers {
         // A caller that has given up needs no turn.
@@ -375,7 +376,7 @@ fn dismiss(answers: impl IntoIterator<Item = oneshot::Sender<Outcome>>, turn: Op
     }
 }
 
-/// Sends events as one atomic batch, and returns the sequence of the first.
+/// Sends events as one atomic batch and returns the sequence of the first.
 async fn send(
     link: &Link,
     batch: &str,
@@ -417,12 +418,12 @@ async fn send(
     Ok(committed.seq.saturating_sub(committed.count) + 1)
 }
 
-/// Names for batches.
+/// A generator of batch IDs.
 ///
-/// INVARIANT: no name is used twice. Messages of an abandoned batch may remain on the server or on the way
-/// there, and would become part of a new batch with the same name.
+/// INVARIANT: an ID is never reused. Messages from an abandoned batch may still be on the server or in transit, and
+/// would become part of a new batch with the same ID.
 struct Names {
-    /// Random for each queue.
+    /// A random prefix for each queue.
     prefix: String,
     made: u64,
 }

@@ -1,9 +1,9 @@
-//! Headers of messages, in the client's format and as pairs.
+//! Converts message headers between the NATS client's format and name-value pairs.
 
 use async_nats::{HeaderMap, HeaderName, HeaderValue, Message};
 use contracts::envelope::is_broker_header;
 
-/// The headers of every event and its guard. These names are known to be valid.
+/// The standard event and concurrency check headers. These names are known to be valid.
 const KNOWN_HEADERS: [&str; 10] = [
     "Nats-Expected-Last-Subject-Sequence",
     "Nats-Expected-Last-Subject-Sequence-Subject",
@@ -17,7 +17,7 @@ const KNOWN_HEADERS: [&str; 10] = [
     "ce-type",
 ];
 
-/// Headers in the client's format, or `None` if one of them cannot be sent.
+/// Converts headers to the client's format. Returns `None` if any of them is invalid.
 pub fn header_map<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Option<HeaderMap> {
     pairs
         .into_iter()
@@ -33,7 +33,7 @@ pub fn header_map<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Op
         .collect()
 }
 
-/// Headers as pairs, without those of the broker.
+/// Converts headers to pairs, omitting the broker's own headers.
 pub(super) fn header_pairs(headers: Option<&HeaderMap>) -> Vec<(String, String)> {
     let Some(headers) = headers else {
         return Vec::new();

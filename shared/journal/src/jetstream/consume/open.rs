@@ -1,4 +1,4 @@
-//! Messages delivered to this process and not answered yet.
+//! Outstanding messages: delivered to this process but not yet acknowledged or returned.
 
 use std::{
     collections::HashMap,
@@ -20,7 +20,7 @@ pub(super) enum Holds {
     Letters,
 }
 
-/// The unanswered messages of this process, each with the reply subject of its latest delivery.
+/// This process's outstanding messages, each with the reply subject of its latest delivery.
 #[derive(Clone, Default)]
 pub(super) struct Open(Arc<Mutex<HashMap<Key, String>>>);
 
@@ -40,14 +40,14 @@ pub(super) struct OpenMessage {
 }
 
 impl OpenMessage {
-    /// Sends an answer only while connected. A buffered answer could later be taken for the answer to a newer
-    /// delivery, whereas not answering is always safe.
+    /// Sends an acknowledgment only while connected. A buffered one could later be applied to a newer delivery,
+    /// whereas sending nothing is always safe.
     async fn answer(&self, text: String) -> Result<(), Unavailable> {
         let sent = self.link.send(self.reply.clone(), None, text.into()).await;
-        sent.map_err(|error| Unavailable::new("answer a delivery", error))
+        sent.map_err(|error| Unavailable::new("acknowledge a delivery", error))
     }
 
-    /// Returns false if the message was already answered, or if a newer delivery of it has arrived.
+    /// Marks the message as handled. Returns `false` if it already was, or if it has since been redelivered.
     fn close(&self) -> bool {
         let mut open = self.open.lock();
         let is_open = open.get(&self.key) == Some(&self.reply);
@@ -87,12 +87,12 @@ fn give_back(delay: Duration) -> String {
     format!("-NAK {}", json!({ "delay": nanoseconds(delay) }))
 }
 
-/// Returns all unanswered messages to the broker.
+/// Returns all outstanding messages to the broker.
 pub(super) async fn return_all(link: &Link, open: &Open) -> Result<(), Unavailable> {
     let replies: Vec<_> = open.lock().drain().collect();
     for (_, reply) in replies {
         let given_back = link.send(reply, None, "-NAK".into()).await;
-        given_back.map_err(|error| Unavailable::new("give a message back", error))?;
+        given_back.map_err(|error| Unavailable::new("return a message for redelivery", error))?;
     }
     Ok(())
 }
