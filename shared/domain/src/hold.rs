@@ -1,4 +1,4 @@
-//! Holds: the history of each, and those that are placed in a workspace.
+//! Holds: the history of each scope, and the active holds of a workspace.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,19 +17,19 @@ use contracts::{
 
 use crate::{execution::rules::Rules, skill};
 
-/// The holds that one scope has had, one after the other.
+/// The hold history of one scope.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Holds {
     pub head: Option<Head>,
-    /// The hold that is placed now.
+    /// The active hold.
     pub placed: Option<Hold>,
-    /// The last lifting.
+    /// The event that last lifted a hold.
     pub lifted: Option<Arc<HoldLifted>>,
 }
 
-/// The reason why a request is refused.
+/// The rejection of a request to lift a hold that is not placed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("this workspace has placed no hold on `{0}`")]
+#[error("this workspace has no hold on `{0}`")]
 pub struct NotPlaced(pub HoldScope);
 
 impl Holds {
@@ -56,7 +56,7 @@ fn placed(workspace: &WorkspaceId, event: &HoldPlaced) -> Hold {
     }
 }
 
-/// Places a hold. Appends nothing if it is placed already: the first reason stands.
+/// Places a hold. Appends nothing if it is already placed, so the original reason is kept.
 pub fn place(
     holds: &Holds,
     scope: &HoldScope,
@@ -79,7 +79,7 @@ pub fn place(
     ]
 }
 
-/// Lifts a hold. What waited for it goes on, `per_second` executions each second if that is given.
+/// Lifts a hold. Held executions resume, at a rate of `per_second` if it is given.
 pub fn lift(
     holds: &Holds,
     scope: &HoldScope,
@@ -104,7 +104,7 @@ pub fn lift(
     ])
 }
 
-/// The holds that are placed in a workspace.
+/// The active holds of a workspace.
 #[derive(Debug, Clone, Default)]
 pub struct Placed(BTreeMap<HoldScope, Entry>);
 
@@ -127,12 +127,12 @@ impl Placed {
         self.0.remove(&event.scope);
     }
 
-    /// The holds, the widest scope first.
+    /// Returns the holds, broadest scope first.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Hold>> {
         self.0.values().map(|entry| &entry.hold)
     }
 
-    /// The first hold that covers a step with this skill, in an execution that `asker` asked for.
+    /// Returns the first hold that covers a step using this skill, in an execution requested by `asker`.
     pub fn on(
         &self,
         asker: &Actor,
@@ -141,7 +141,7 @@ impl Placed {
     ) -> Option<&Arc<Hold>> {
         let covering = self.0.values().find(|entry| match &entry.hold.scope {
             HoldScope::All => true,
-            // A program that acts for somebody else is held back too.
+            // The hold also applies to a client acting on someone else's behalf.
             HoldScope::Actor(id) => *id == asker.id || Some(id) == asker.via.as_ref(),
             HoldScope::Publisher(id) => Some(id.as_str()) == publisher,
             HoldScope::Skill(key) => {

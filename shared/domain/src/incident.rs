@@ -1,4 +1,4 @@
-//! The incidents about one aggregate, which have a history of their own beside it.
+//! The incidents about one aggregate. They are stored in a separate history alongside it.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,10 +11,10 @@ use contracts::{
     time::Timestamp,
 };
 
-/// The code of an incident about a rollback that left an effect in place.
+/// The incident code for a rollback that left an effect in place.
 pub const COMPENSATION_FAILED: &str = "COMPENSATION_FAILED";
 
-/// The incidents about one aggregate, by the version of the event that raised each.
+/// The incidents about one aggregate, keyed by the version of the event that raised each.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Incidents {
     pub head: Option<Head>,
@@ -24,13 +24,13 @@ pub struct Incidents {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Incident {
     pub raised: Arc<IncidentRaised>,
-    /// Absent as long as the incident is open.
+    /// `None` while the incident is open.
     pub resolved: Option<Arc<IncidentResolved>>,
 }
 
-/// The reason why a request is refused.
+/// The rejection of a request for an unknown incident.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no incident `{0}`")]
+#[error("incident `{0}` not found")]
 pub struct NotFound(pub IncidentId);
 
 impl Incidents {
@@ -52,15 +52,14 @@ impl Incidents {
         self
     }
 
-    /// True if the same fault is known and not resolved.
+    /// Returns whether an open incident has the same code and cause.
     pub fn has_open(&self, code: &str, cause: &str) -> bool {
         let mut open = self.raised.values().filter(|it| it.resolved.is_none());
         open.any(|it| it.raised.code == code && it.raised.cause == cause)
     }
 }
 
-/// Resolves an incident, and every open one with the same code. Appends nothing if it is resolved
-/// already.
+/// Resolves an incident and all other open incidents with the same code. Appends nothing if it is already resolved.
 pub fn resolve(
     incidents: &Incidents,
     id: &IncidentId,
@@ -85,34 +84,34 @@ pub fn resolve(
     ])
 }
 
-/// What to do about an incident with this code.
+/// Returns the recommended action for an incident code.
 pub fn advice(code: &str) -> &'static str {
     match code {
         "POISON_MESSAGE" => {
-            "A message could not be handled and was set aside. Remove the cause, and resolve the \
-             incident to have it looked at again; what was not about an execution has to be sent again."
+            "A message could not be processed and was set aside. Fix the cause, then resolve the incident \
+             to reprocess it. A message that was not about an execution must be resent."
         }
         "AGGREGATE_CORRUPT" => {
-            "The history does not hold together, so nothing more is done with it. Compare it with a \
-             backup, and check which steps took effect before you submit the missing ones."
+            "The history is corrupt, so processing has stopped. Compare it with a backup, and check which \
+             steps took effect before you resubmit the remaining ones."
         }
         COMPENSATION_FAILED => {
-            "A rollback may have left an effect in place. Check the target system, and follow `execution explain`, \
-             which lists the unfinished compensations with their commands. Then resolve the incident, which does \
-             not close automatically."
+            "A rollback may have left an effect in place. Check the target system and run `execution \
+             explain`, which lists the unfinished compensations and the commands to finish them. Then \
+             resolve the incident; it does not close automatically."
         }
         "LOG_FORKED" => {
-            "Two events stand in one place. Look for a broker that was restored from an old copy, or \
-             for a second one that writes the same log."
+            "Two events occupy the same position in the log. Check whether a broker was restored from an \
+             old backup, or whether a second broker is writing to the same log."
         }
         "SCHEDULE_REFUSED" => {
-            "Nothing was submitted for a schedule. Give its owner the missing grant, or have somebody else \
-             create the schedule anew; then resolve the incident."
+            "A schedule could not submit its intent. Give its owner the missing grant, or have another user \
+             recreate the schedule. Then resolve the incident."
         }
         "SCHEDULE_MISSED" => {
-            "Runs of a schedule never began. Submit their intent once by hand if it is still wanted, and \
-             resolve the incident."
+            "Some scheduled runs never started. If the work is still needed, submit the intent once \
+             manually. Then resolve the incident."
         }
-        _ => "Look for the cause in the log of the service that raised it.",
+        _ => "Check the log of the service that raised the incident.",
     }
 }

@@ -1,17 +1,17 @@
-//! The pure core: all decisions of the control plane, without a clock, a socket or a random source.
+//! The pure core: all decisions of the control plane, with no clock, network or randomness.
 //!
-//! Every aggregate is a fold of its events. Every decision is a function of that fold and of its
-//! arguments (time, catalogue, verdicts, results), and of nothing else.
+//! Every aggregate is a fold of its events. Every decision is a pure function of that fold and its arguments (time,
+//! catalog, verdicts, results).
 //!
-//! * [`catalogue`]: skills and the active policy, which decisions read beside their aggregate
-//! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`]: the aggregates of the catalogue
-//! * [`draft`], [`binding`], [`condition`], [`compile`]: from an intent to a plan
+//! * [`catalogue`]: skills and the active policy, which decisions read in addition to their aggregate
+//! * [`skill`], [`policy`], [`notices`], [`hold`], [`schedule`]: the catalog's aggregates
+//! * [`draft`], [`binding`], [`condition`], [`compile`]: compiling an intent into a plan
 //! * [`execution`]: the execution and its deciders, one module per writer
-//! * [`budget`]: the totals of limits over time
+//! * [`budget`]: budget totals
 //! * [`diff`]: the differences between two values
-//! * [`incident`]: the faults that somebody has to look at
-//! * [`record`], [`trace`]: an execution and its history as readers see them
-//! * [`evidence`]: proofs for others that the log was not changed
+//! * [`incident`]: errors that need an operator's attention
+//! * [`record`], [`trace`]: read views of an execution and its history
+//! * [`evidence`]: proofs for third parties that the log was not modified
 
 pub mod binding;
 pub mod budget;

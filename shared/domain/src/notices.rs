@@ -1,4 +1,4 @@
-//! The notices of a workspace: who is told of what, and how the destinations stand.
+//! A workspace's notification rules and the status of their destinations.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -18,23 +18,23 @@ use contracts::{
 
 const MINUTE_MS: u64 = 60 * 1000;
 
-/// The time before an expiry at which people are reminded, if the rule names none.
+/// Default number of minutes before an expiry at which a reminder is sent.
 const MINUTES_BEFORE: u32 = 60;
 
-/// The rules of one workspace, folded from its events.
+/// The notification rules of one workspace, folded from its events.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Notices {
     pub head: Option<Head>,
     pub set: Option<Arc<NoticesSet>>,
     told: BTreeMap<(Happening, DestinationName), Told>,
-    /// The last report about each destination.
+    /// The last reported status of each destination.
     pub destinations: BTreeMap<DestinationName, Destination>,
 }
 
-/// A destination that is told of a happening.
+/// A destination's subscription to a trigger.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Told {
-    /// The time from which on it is told. Other changes of the rules do not interrupt it.
+    /// The start of the subscription. Unrelated rule changes do not reset it.
     since: Timestamp,
     minutes_before: Option<u32>,
 }
@@ -43,7 +43,7 @@ impl Notices {
     #[must_use]
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "the subjects of notices hold only these events; the broker refuses others"
+        reason = "notification subjects contain only these events; the broker rejects others"
     )]
     pub fn evolve(mut self, recorded: &Recorded) -> Self {
         match &recorded.event {
@@ -67,7 +67,7 @@ impl Notices {
         self.set.as_ref().map_or(&[], |set| &set.notices)
     }
 
-    /// The destinations that are told of something that happened at `at`.
+    /// Returns the destinations subscribed to a trigger that occurred at `at`.
     pub fn told(
         &self,
         happening: Happening,
@@ -83,8 +83,8 @@ impl Notices {
         self.told.contains_key(&pair)
     }
 
-    /// The time to remind a destination of a step that waits for votes from `opened` to `expires`. No
-    /// reminder comes in the first half of that time.
+    /// Returns when to remind a destination of an approval request that is open from `opened` to `expires`. No
+    /// reminder is sent in the first half of that period.
     pub fn reminds_at(
         &self,
         destination: &DestinationName,
@@ -99,7 +99,7 @@ impl Notices {
         opened.plus_ms(whole - before.min(whole / 2))
     }
 
-    /// The destinations that the rules name, each once.
+    /// Returns the distinct destinations that the rules reference.
     pub fn named(&self) -> Vec<&DestinationName> {
         let mut named: Vec<_> = self.told.keys().map(|(_, name)| name).collect();
         named.sort_unstable();
@@ -122,7 +122,7 @@ fn told(
                     since,
                     minutes_before: None,
                 });
-                // The earliest reminder that any rule asks for.
+                // Use the earliest reminder that any rule requests.
                 entry.minutes_before = entry.minutes_before.max(rule.minutes_before);
             }
         }
@@ -130,7 +130,7 @@ fn told(
     told
 }
 
-/// Replaces the rules. The same rules may be set again, to learn how their destinations stand now.
+/// Replaces the rules. Setting the same rules again refreshes the status of their destinations.
 pub fn set(rules: &[NoticeRule], by: &Actor, now: Timestamp) -> Event {
     NoticesSet {
         notices: rules.to_vec(),
@@ -141,7 +141,7 @@ pub fn set(rules: &[NoticeRule], by: &Actor, now: Timestamp) -> Event {
     .into()
 }
 
-/// Asks for a message to a destination.
+/// Requests a test notification to a destination.
 pub fn test(destination: &DestinationName, by: &Actor, now: Timestamp) -> Event {
     NoticeTestRequested {
         destination: destination.clone(),
@@ -152,8 +152,8 @@ pub fn test(destination: &DestinationName, by: &Actor, now: Timestamp) -> Event 
     .into()
 }
 
-/// The report about destinations, as an answer or by itself. By itself, nothing is reported that is
-/// known: a destination that goes on failing is reported once.
+/// Returns a status report for destinations, either in response to a request or unsolicited. An unsolicited report
+/// is produced only if a status changed, so a destination that keeps failing is reported once.
 pub fn report(
     notices: &Notices,
     answers: Option<u64>,

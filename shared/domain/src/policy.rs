@@ -1,4 +1,4 @@
-//! The policy aggregate of a workspace: the bundles that were requested, and the active one.
+//! A workspace's policy aggregate: the requested bundles and the active one.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -21,7 +21,7 @@ use contracts::{
 pub struct Policy {
     pub head: Option<Head>,
     pub active: Option<Digest>,
-    /// The last request for each bundle, and the answer to it.
+    /// The last request for each bundle, and its outcome.
     pub requests: BTreeMap<Digest, Request>,
 }
 
@@ -47,7 +47,7 @@ impl Policy {
     #[must_use]
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "a policy's subjects hold only these events; the broker refuses others"
+        reason = "a policy's subjects contain only these events; the broker rejects others"
     )]
     pub fn evolve(mut self, recorded: &Recorded) -> Self {
         match &recorded.event {
@@ -78,7 +78,7 @@ impl Policy {
         self
     }
 
-    /// The requests that the verifier has not answered, oldest first.
+    /// Returns the requests that the verifier has not decided yet, oldest first.
     pub fn unanswered(&self) -> Vec<&Request> {
         let mut waiting: Vec<&Request> = self
             .requests
@@ -98,7 +98,7 @@ pub fn request_activation(
     now: Timestamp,
 ) -> Result<(Vec<Event>, Digest), NotCanonical> {
     let hash = bundle.hash()?;
-    // The last request wins, so a bundle that was requested before another one is requested again.
+    // The last request wins, so a bundle is requested again if another one was requested after it.
     let waiting = policy.unanswered();
     let stands = match waiting.last() {
         Some(last) => last.event.hash == hash,
@@ -117,7 +117,7 @@ pub fn request_activation(
     Ok((vec![event.into()], hash))
 }
 
-/// The verifier's answer to a request. The bundle is activated if there are no findings.
+/// Returns the verifier's decision on a request. The bundle is activated if there are no findings.
 pub fn answer(
     request: &PolicyActivationRequested,
     findings: Vec<BundleFinding>,

@@ -1,10 +1,10 @@
-//! An execution as its readers see it: the answer to `controlPlane.execution.get`.
+//! The read view of an execution: the response of `controlPlane.execution.get`.
 //!
-//! * [`waiting`]: what an execution waits for from outside
-//! * [`progress`]: when each step was blocked, begun and ended
-//! * [`explained`]: all of it in sentences
+//! * [`waiting`]: the external input that an execution is waiting for
+//! * [`progress`]: when each step was blocked, started and finished
+//! * [`explained`]: the same information as sentences
 //! * [`review`]: what approvers are shown
-//! * `undone`: what a run takes back
+//! * `undone`: the status of a rollback
 
 use std::collections::BTreeMap;
 
@@ -38,11 +38,11 @@ mod undone;
 
 pub use review::{approval, open_approvals};
 
-/// The code of an execution whose history does not hold together.
+/// The failure code of an execution with a corrupt history.
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
 
-/// Returns the record of a whole history, or `None` if it does not even begin as an execution.
-/// Events after an illegal one are left out.
+/// Returns the record for a whole history, or `None` if it does not start with a valid execution event. Events
+/// after an illegal one are ignored.
 pub fn of(events: &[Recorded]) -> Option<ExecutionRecord> {
     match Execution::fold(events) {
         Execution::NeverReceived => None,
@@ -149,7 +149,7 @@ pub fn record(known: &Known) -> ExecutionRecord {
     }
 }
 
-/// The strictest of the current verdicts on the steps.
+/// Returns the strictest of the current step verdicts.
 fn standing(known: &Known) -> Option<(Verdict, RiskTier)> {
     let judged = known.judged()?;
     let verdicts = judged
@@ -172,7 +172,7 @@ fn standing(known: &Known) -> Option<(Verdict, RiskTier)> {
     Some((verdict, tier))
 }
 
-/// The current verdict of policy on a step: the answer to its last proposal, or the plan's verdict.
+/// Returns the current policy verdict on a step: the verdict on its last proposal, or else the plan's verdict.
 fn verdict<'a>(known: &'a Known, id: &StepId) -> Option<&'a StepVerdict> {
     let judgement = known
         .steps()
@@ -234,7 +234,7 @@ fn failure(known: &Known) -> Option<Failure> {
     }
 }
 
-/// The holds that steps wait for. A paused run waits for nothing else.
+/// Returns the holds that block steps. None are reported while the run is paused.
 fn held(known: &Known) -> Option<Vec<HeldSteps>> {
     let Stage::Running(run) = &known.stage else {
         return None;
@@ -256,7 +256,7 @@ fn held(known: &Known) -> Option<Vec<HeldSteps>> {
     (!held.is_empty()).then_some(held)
 }
 
-/// The last instant for a draft, or for a start by hand.
+/// Returns the deadline for a draft or a manual start.
 fn due_at(known: &Known) -> Option<Timestamp> {
     match &known.stage {
         Stage::AwaitingDraft { expires_at, .. } => Some(*expires_at),
@@ -283,7 +283,7 @@ fn stopped_by(stop: &Stop) -> Failure {
     }
 }
 
-/// Whether a failed execution may be retried, as [`crate::execution::intake::retry`] decides it.
+/// Returns whether a failed execution can be retried. Mirrors [`crate::execution::intake::retry`].
 fn may_retry(known: &Known) -> Option<bool> {
     let Stage::Failed { stop, run, .. } = &known.stage else {
         return None;
@@ -312,7 +312,7 @@ fn corrected(correction: &StepCorrected) -> Corrected {
     }
 }
 
-/// The steps that may have been done, each with an explanation.
+/// Returns the steps with an unknown outcome, each with an explanation.
 fn in_doubt(known: &Known) -> impl Iterator<Item = (&StepId, String)> {
     let steps = known.steps().into_iter().flatten();
     steps.filter_map(|(id, step)| Some((id, step.unknown_outcome()?)))
@@ -321,7 +321,7 @@ fn in_doubt(known: &Known) -> impl Iterator<Item = (&StepId, String)> {
 const fn refusal(cause: RejectionCause) -> (&'static str, &'static str) {
     match cause {
         RejectionCause::Compile => ("compile", "the draft does not compile"),
-        RejectionCause::DraftTimeout => ("draft_timeout", "no draft came in time"),
+        RejectionCause::DraftTimeout => ("draft_timeout", "no draft was submitted in time"),
         RejectionCause::Policy => ("policy", "policy blocks the plan"),
     }
 }
@@ -340,7 +340,7 @@ fn findings(known: &Known) -> Option<&[Finding]> {
     }
 }
 
-/// The summary of a step that has no state yet.
+/// Returns the summary of a step that has no state yet.
 fn planned(known: &Known, plan_step: &PlanStep, verdict: Option<&StepVerdict>) -> StepSummary {
     StepSummary {
         id: plan_step.id.clone(),
@@ -467,7 +467,7 @@ fn summary(known: &Known, plan_step: &PlanStep) -> StepSummary {
     summary
 }
 
-/// Lets the message alone make clear that the step may have been done.
+/// Prefixes the error message with the unknown outcome, so that the message alone makes it clear.
 fn say_doubt(summary: &mut StepSummary) {
     if let Some(doubt) = &summary.may_have_been_done {
         let later = summary.error_message.take();
@@ -476,13 +476,12 @@ fn say_doubt(summary: &mut StepSummary) {
     }
 }
 
-/// Returns whether a step does not begin any more, except by a retry.
+/// Returns whether a step can no longer start without a retry.
 fn stopped(known: &Known, step: &Step) -> bool {
     known.is_ended() || (known.stop.is_some() && !known.moves(step))
 }
 
-/// Explains why a step was not done that had not ended when its run stopped. Returns `None` if its
-/// turn had not come.
+/// Returns the error for a step that was unfinished when its run stopped, or `None` if the run never reached it.
 fn why_not(known: &Known, id: &StepId, step: &Step) -> Option<(String, Option<String>)> {
     let ended_by = match &known.stage {
         Stage::Failed { stop, .. } => Some(stop),

@@ -1,7 +1,7 @@
-//! Undoing: a run that fails or is cancelled takes back what it did, the last step first.
+//! Rollback: a failed or canceled run compensates its steps in reverse order of completion.
 //!
-//! Each undoing is a step of the plan, so it is judged, approved, tried again and shown like any
-//! other. It moves only while the run stops, and only one does at a time.
+//! Each compensation is a step of the plan, so it is evaluated, approved, retried and displayed like any other.
+//! Compensation steps run only while the run is stopping, one at a time.
 
 use contracts::{
     event::Event,
@@ -26,8 +26,7 @@ use super::{
 };
 
 impl Known {
-    /// Returns whether the execution lets a step go on. Once it stops, only the steps move that undo
-    /// others.
+    /// Returns whether a step may make progress. Once the execution is stopping, only compensation steps may.
     pub fn moves(&self, step: &Step) -> bool {
         self.stop.is_some() == step.undoes.is_some()
     }
@@ -47,8 +46,8 @@ impl Known {
 }
 
 impl Run {
-    /// The compensation step that is next. One that has started finishes first. Otherwise the step that ended last
-    /// is compensated first, and a compensation that failed or was skipped does not stop the others.
+    /// Returns the next compensation step. One that has started finishes first. Otherwise, the step that finished
+    /// last is compensated first. A failed or skipped compensation does not stop the others.
     pub fn to_undo(&self) -> Option<&StepId> {
         let started = self.compensating.as_ref().filter(|id| {
             let pair = self.compensation(id);
@@ -63,13 +62,13 @@ impl Run {
         })
     }
 
-    /// A compensation step, and the step that it reverses.
+    /// Returns a compensation step and the step that it reverses.
     fn compensation(&self, id: &StepId) -> Option<(&Step, &Step)> {
         let step = self.steps.get(id)?;
         Some((step, self.steps.get(step.undoes.as_ref()?)?))
     }
 
-    /// The compensation steps whose step took effect, or may have, and was not reversed.
+    /// Returns the compensation steps whose target took effect, or may have, and has not been reversed.
     pub fn unfinished_compensations(&self) -> impl Iterator<Item = &StepId> {
         let steps = self.steps.iter().filter(|(_, step)| {
             let undone = step.undoes.as_ref().and_then(|id| self.steps.get(id));
@@ -83,7 +82,7 @@ impl Run {
             .is_some_and(|(_, undone)| undone.may_be_undone())
     }
 
-    /// Returns whether anything was compensated, or may have been. The plan cannot resume then, because later
+    /// Returns whether any step was compensated, or may have been. If so, the plan cannot resume, because later
     /// steps would rely on effects that no longer exist.
     pub fn has_undone(&self) -> bool {
         let mut steps = self.steps.values();
@@ -91,8 +90,8 @@ impl Run {
         steps.any(|step| step.undone || (step.undoes.is_some() && has_run(step)))
     }
 
-    /// Describes why the compensation `step` requires approval, whatever policy decides. It does if its planned
-    /// inputs may not match what happened, or if another write may depend on what it would remove.
+    /// Describes why the compensation `step` requires approval regardless of policy: its planned inputs may not
+    /// match what happened, or another write may depend on what it would remove.
     pub(super) fn doubt_about_undone(&self, step: &PlanStep) -> Option<String> {
         let id = step.undoes.as_ref()?;
         let undone = self.steps.get(id)?;
@@ -119,25 +118,25 @@ impl Run {
             .chain(earlier)
             .chain(corrected);
         let own = own.reduce(|one, other| format!("{one}, and {other}"));
-        let own = own.map(|doubts| format!("step `{id}`, which it undoes, {doubts}"));
+        let own = own.map(|doubts| format!("step `{id}`, which it compensates, {doubts}"));
         let mut others = self.other_writes([id, &step.id]);
         let other = others.find_map(|(other, state)| {
             if state.doubts.values().any(|doubt| doubt.delays_compensation) {
                 return Some(format!(
-                    "step `{other}` has an unknown outcome and may still be running: check and resolve it before \
-                     `{id}` is undone"
+                    "step `{other}` has an unknown outcome and may still be running: check and resolve it \
+                     before `{id}` is compensated"
                 ));
             }
             let is_done = state.resolved_during == Some(Rollback::Current) && state.undoes.is_none() && state.output().is_some();
             (is_done && !state.undone)
-                .then(|| format!("step `{other}` was resolved as done, and stays in effect if `{id}` is undone"))
+                .then(|| format!("step `{other}` was resolved as done and remains in effect if `{id}` is compensated"))
         });
         own.into_iter()
             .chain(other)
             .reduce(|own, other| format!("{own}; {other}"))
     }
 
-    /// A correction of the step `id`, or else of a step that feeds it.
+    /// Returns the correction of step `id`, or else of an upstream step.
     fn correction_behind(&self, id: &StepId) -> Option<&StepCorrected> {
         let correction = |id: &StepId| {
             let corrected = self.steps.get(id)?.corrected.as_deref();
@@ -161,8 +160,8 @@ impl Run {
         })
     }
 
-    /// Withdraws the open proposals and approval requests of compensations that have not started. After an outcome
-    /// has become known, another compensation may be next, or none may be needed.
+    /// Withdraws the open proposals and approval requests of compensations that have not started. Once an outcome
+    /// is known, a different compensation may be next, or none may be needed.
     pub(super) fn reconsider_compensations(&mut self) {
         let started = self.compensating.as_ref();
         let steps = self.steps.iter_mut();
@@ -177,8 +176,9 @@ impl Run {
         }
     }
 
-    /// Withdraws the unused approvals of compensations after the step `done` has turned out to have taken effect.
-    /// Their approvers did not know that. Its own compensation was approved for exactly this case.
+    /// Withdraws unused compensation approvals after the step `done` is found to have taken effect, because their
+    /// approvers did not know that. The approval for its own compensation is kept, since it covers exactly this
+    /// case.
     pub(super) fn withdraw_compensation_approvals(&mut self, done: &StepId) {
         let started = self.compensating.as_ref();
         for (id, step) in &mut self.steps {
@@ -193,8 +193,8 @@ impl Run {
         }
     }
 
-    /// Makes the compensations due again that were skipped while the output of `source` was unknown. One that an
-    /// approver rejected, or whose approval expired, stays skipped.
+    /// Reschedules the compensations that were skipped while the output of `source` was unknown. A compensation
+    /// that was rejected, or whose approval expired, stays skipped.
     pub(super) fn restore_compensations(&mut self, source: &StepId) {
         let plan = &self.judged.compiled.plan;
         for planned in plan.steps.iter().filter(|it| it.undoes.is_some()) {
@@ -209,7 +209,7 @@ impl Run {
         }
     }
 
-    /// Records that a step was reversed.
+    /// Marks a step as compensated.
     pub(super) fn mark_undone(&mut self, id: &StepId) {
         if let Some(step) = self.steps.get_mut(id) {
             if step.has_only_earlier_effects() {
@@ -220,7 +220,8 @@ impl Run {
         }
     }
 
-    /// Describes each effect that the rollback of a failed run left in place, unless an approver decided that.
+    /// Describes each effect that the rollback of a failed run left in place, except where an approver rejected the
+    /// compensation.
     pub fn failed_compensations(&self) -> Vec<String> {
         let failures = self.steps.iter().filter_map(|(id, step)| {
             let target = step.undoes.as_ref()?;
@@ -241,7 +242,7 @@ impl Run {
 }
 
 impl Step {
-    /// Describes the effects of earlier runs of the step `id`, which its compensation does not reverse.
+    /// Describes the effects of earlier runs of step `id` that its compensation does not reverse.
     pub(crate) fn left_by_repetition(&self, id: &StepId) -> Option<String> {
         let to_reverse = usize::from(!self.undone && self.has_only_earlier_effects());
         let what = if self.earlier_effects.len() > to_reverse {
@@ -256,7 +257,7 @@ impl Step {
         ))
     }
 
-    /// Why the step failed or was skipped.
+    /// Returns why the step failed or was skipped.
     pub fn why_not_done(&self) -> Option<String> {
         match &self.state {
             StepState::Skipped { reason } => Some(reason.to_string()),
@@ -273,8 +274,8 @@ impl Step {
         }
     }
 
-    /// The highest rank is compensated first. A reopened step that did not complete again precedes all others,
-    /// because the steps that it depends on may have.
+    /// Returns the step's rollback priority. The highest rank is compensated first. A reopened step that did not
+    /// complete again ranks above all others, because its dependencies may have completed again.
     fn rank_in_rollback(&self) -> (bool, u64) {
         if self.has_only_earlier_effects() {
             (true, self.earlier_over_at)
@@ -283,19 +284,19 @@ impl Step {
         }
     }
 
-    /// Returns whether there is something to undo: the step was done, or may have been.
+    /// Returns whether the step has an effect to compensate: it completed, or may have.
     fn may_be_undone(&self) -> bool {
         let is_done = matches!(self.state, StepState::Completed { .. });
         !self.undone && (is_done || !self.doubts.is_empty() || self.has_only_earlier_effects())
     }
 
-    /// Returns whether the step took effect before it was reopened, and has not since.
+    /// Returns whether the step took effect before it was reopened, but not since.
     pub(super) fn has_only_earlier_effects(&self) -> bool {
         let had_effect = self.earlier_outputs.is_some() && !self.earlier_effects.is_empty();
         had_effect && self.output().is_none() && self.doubts.is_empty()
     }
 
-    /// Returns whether the step will not undo anything any more.
+    /// Returns whether this compensation step has failed or was skipped.
     pub(super) fn is_given_up(&self) -> bool {
         matches!(
             self.state,
@@ -304,8 +305,8 @@ impl Step {
     }
 }
 
-/// Returns the next events of a run that stops and has nothing else under way, or `None` if nothing is
-/// left to undo.
+/// Returns the next rollback events for a stopping run with no other running steps, or `None` if nothing is left to
+/// compensate.
 pub(super) fn next(
     known: &Known,
     run: &Run,

@@ -1,5 +1,5 @@
-//! The questions for the verifier, and its answers as events. The judging itself is up to policy.
-//! This module only defines what may be asked and what follows from an answer.
+//! The verifier's pending work for an execution, and its verdicts as events. Policy does the evaluation. This
+//! module only defines what is evaluated and what follows from a verdict.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,15 +28,14 @@ use super::{
     steps::{self, Leave},
 };
 
-/// The question that a state asks the verifier.
+/// The work that a state requires from the verifier.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Question<'a> {
-    /// Judge this plan.
+    /// Evaluate this plan.
     Plan(&'a Arc<PlanCompiled>),
-    /// Judge these steps, now that their inputs are known. They are in the order of their
-    /// proposals.
+    /// Evaluate these steps now that their inputs are known. They are in proposal order.
     Steps(Vec<Proposed<'a>>),
-    /// Reject this plan, which was judged as blocked.
+    /// Reject this plan, whose verdict is blocked.
     Reject(&'a Judged),
     Nothing,
 }
@@ -49,21 +48,23 @@ pub struct Proposed<'a> {
     pub version: u64,
     pub inputs: &'a Value,
     pub inputs_digest: Digest,
-    /// The verdict from plan time. Its declared tier stays in force.
+    /// The verdict from planning time. Its declared tier remains in force.
     pub provisional: &'a StepVerdict,
     /// The facts of that verdict.
     pub planned: &'a StepFacts,
 }
 
 impl Proposed<'_> {
-    /// Returns whether policy must name approvers for the step, even if it would allow it without any.
+    /// Returns whether policy must specify approvers for the step, even if it would allow the step without
+    /// approval.
     pub fn requires_approval(&self, rules: Rules) -> bool {
         let step = self.run.judged.compiled.plan.step(self.step);
         step.is_some_and(|step| self.run.needs_approvers(step, rules))
     }
 
-    /// Returns on whose authority the step starts at once under this verdict, or `None` if it does not start yet.
-    /// A vote that policy did not require is no such authority, because it need not meet the policy's quorum.
+    /// Returns who authorizes the step to start immediately under this verdict, or `None` if it does not start yet.
+    /// A vote that policy did not require does not count as authorization, because it may not meet the policy's
+    /// quorum.
     pub fn leave(&self, verdict: &StepVerdict, rules: Rules) -> Option<Leave> {
         let step = self.run.judged.compiled.plan.step(self.step)?;
         let state = self.run.steps.get(self.step)?;
@@ -80,7 +81,7 @@ pub fn question(state: &Execution) -> Question<'_> {
         return Question::Nothing;
     };
     if known.stop.is_some() && !matches!(known.stage, Stage::Running(_)) {
-        // Once an execution stops, only what undoes its steps is judged.
+        // Once an execution is stopping, only compensation steps are evaluated.
         return Question::Nothing;
     }
     match &known.stage {
@@ -124,7 +125,7 @@ pub fn question(state: &Execution) -> Question<'_> {
                 Question::Steps(proposed)
             }
         }
-        // There is no plan yet, or it was judged before, so other services continue.
+        // There is no plan yet, or it already has a verdict, so other services act next.
         Stage::Received
         | Stage::AwaitingDraft { .. }
         | Stage::Drafted { .. }
@@ -136,7 +137,7 @@ pub fn question(state: &Execution) -> Question<'_> {
     }
 }
 
-/// The verdict on a plan, as policy gave it.
+/// The result of evaluating a plan against policy.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PlanAnswer {
     pub facts: Facts,
@@ -146,12 +147,12 @@ pub struct PlanAnswer {
     pub steps: BTreeMap<StepId, StepVerdict>,
 }
 
-/// The policy, engine and catalogue that a verdict is based on.
+/// The policy, engine and catalog that a verdict is based on.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Basis<'a> {
     pub policy_version: Option<Digest>,
     pub engine_version: &'a str,
-    /// Sequence of the catalogue.
+    /// The catalog sequence.
     pub catalogue: u64,
 }
 
@@ -187,7 +188,7 @@ pub fn plan_verified(
     events
 }
 
-/// A blocked plan ends the execution.
+/// Returns the rejection event for a blocked plan, which finishes the execution.
 pub fn plan_rejected(
     known: &Known,
     compiled: &PlanCompiled,
@@ -210,7 +211,7 @@ pub fn plan_rejected(
     .into()
 }
 
-/// Returns the reasons why a plan is blocked, each once.
+/// Returns the distinct reasons why a plan is blocked.
 pub fn blocked_reasons(verdict: &PlanVerified) -> Vec<String> {
     let mut reasons: Vec<String> = Vec::new();
     let blocked = verdict
@@ -239,7 +240,7 @@ fn blocked_findings(plan: &Plan, verdict: &PlanVerified) -> Vec<Finding> {
         .collect()
 }
 
-/// The second verdict on one proposed step, which counts from now on in the limits `counts`.
+/// Returns the verdict event for a proposed step, which from then on counts against the budgets in `counts`.
 pub fn step_judged(
     known: &Known,
     proposed: &Proposed<'_>,

@@ -1,5 +1,5 @@
-//! The instants a state waits for. Each is armed as a timer before the wake-up that led to the
-//! state is acknowledged, so that nothing parks silently.
+//! The timers that a state waits for. Each is armed before the trigger that led to the state is acknowledged, so
+//! that no execution stalls silently.
 
 use contracts::{
     ids::{Incarnation, StepId},
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::catalogue::Catalogue;
 
-/// An instant that a state waits for.
+/// A point in time that a state waits for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Wait {
     pub due: Timestamp,
@@ -24,24 +24,24 @@ pub struct Wait {
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WaitKind {
-    /// The deadline of the intent.
+    /// The intent's deadline.
     Deadline,
-    /// The last instant for a start by hand.
+    /// The deadline for a manual start.
     Start,
-    /// The last instant for a draft of an outside planner.
+    /// The deadline for an external planner's draft.
     Draft,
     /// The next attempt of a step.
     Retry(StepId),
-    /// The end of a vote.
+    /// The expiry of an approval request.
     Approval(StepId),
-    /// The end of a `core.wait`, or the last instant for the message of a `core.signal`.
+    /// The end of a `core.wait`, or the timeout of a `core.signal`.
     Elapsed(StepId),
-    /// The last instant for a completion from outside.
+    /// The deadline for an asynchronous completion.
     Accepted(StepId),
 }
 
 impl WaitKind {
-    /// The name of the timer. There is one for each kind and step, so arming it again replaces it.
+    /// Returns the timer's name. There is one timer per kind and step, so arming it again replaces it.
     pub fn key(&self) -> String {
         match self {
             Self::Deadline => "deadline".to_owned(),
@@ -55,7 +55,7 @@ impl WaitKind {
     }
 }
 
-/// Returns the wait of the planner, if there is one.
+/// Returns the planner's timer, if any.
 pub fn of_planner(state: &Execution) -> Vec<Wait> {
     match state {
         Execution::Known(known) if known.stop.is_none() => match known.stage {
@@ -77,8 +77,8 @@ pub fn of_planner(state: &Execution) -> Vec<Wait> {
     }
 }
 
-/// The deadline of the intent. The planner sees the intent first, so it arms this timer for the
-/// executor.
+/// Returns the timer for the intent's deadline. The planner sees the intent first, so it arms this timer on the
+/// executor's behalf.
 pub fn deadline(state: &Execution) -> Option<Wait> {
     let known = state.known().filter(|known| !known.is_ended())?;
     Some(Wait {
@@ -87,7 +87,7 @@ pub fn deadline(state: &Execution) -> Option<Wait> {
     })
 }
 
-/// Returns the waits of the executor, soonest first.
+/// Returns the executor's timers, earliest first.
 pub fn of_executor(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
     let Execution::Known(known) = state else {
         return Vec::new();
@@ -123,8 +123,8 @@ pub fn of_executor(state: &Execution, catalogue: &Catalogue) -> Vec<Wait> {
     waits
 }
 
-/// Returns the waits of the steps that still move. When a run stops, other attempts under way end by
-/// their own time-outs, and their owners wait for them. Attempts of other processes are covered by
+/// Returns the timers of the steps that can still make progress. When a run is stopping, the other running attempts
+/// finish through their own timeouts, which their owners wait for. Attempts of other processes are covered by
 /// [`left_to_others`].
 fn of_run(known: &Known, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
     let mut waits = Vec::new();
@@ -137,7 +137,7 @@ fn of_run(known: &Known, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
             });
         }
         match &step.state {
-            // Pauses and holds are lifted by events, which are wake-ups of their own.
+            // Pauses and holds are lifted by events, which act as triggers themselves.
             StepState::RetryWait { at } if !is_paused && step.held.is_none() => waits.push(Wait {
                 due: *at,
                 kind: WaitKind::Retry(plan_step.id.clone()),
@@ -164,14 +164,14 @@ fn of_run(known: &Known, run: &Run, catalogue: &Catalogue) -> Vec<Wait> {
     waits
 }
 
-/// The name of the timer of an execution whose steps wait for a hold. Lifting a hold fires it.
+/// The name of the timer for an execution with held steps. Lifting a hold fires it.
 pub const HOLD_LIFTED: &str = "hold-lifted";
 
-/// The time after which this timer fires by itself, because every timer needs a time: thirty days,
-/// and again after each thirty days. No hold depends on it.
+/// The interval at which this timer fires automatically: every 30 days. It exists only because every timer needs a
+/// due time, and no hold depends on it.
 const HELD_MS: u64 = 30 * 24 * 60 * 60 * 1000;
 
-/// Returns when the timer [`HOLD_LIFTED`] fires by itself, if steps wait for holds.
+/// Returns when the [`HOLD_LIFTED`] timer fires automatically, if any steps are held.
 pub fn held(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     let known = state.known()?;
     let Stage::Running(run) = &known.stage else {
@@ -184,40 +184,39 @@ pub fn held(state: &Execution, now: Timestamp) -> Option<Timestamp> {
     Some(last.plus_ms(times * HELD_MS))
 }
 
-/// The delay after an attempt's time-out before a process other than its owner may end it.
+/// The grace period after an attempt's timeout before a process other than its owner may finish it.
 ///
-/// The owner itself may end the attempt late, by up to the sum of the following delays. It may
-/// stand still between storing the start and sending the call for as long as it holds the wake-up
-/// (three quarters of `ack_wait`, which is 15 s by default). The whole time limit of the step
-/// follows from there if the owner's clock is behind. An append may also fail for seven seconds
-/// while leaders change. If the owner dies, the process that is given its wake-up next comes before
-/// all that, and takes the attempt over instead.
+/// The owner may finish the attempt late by up to the sum of these delays. It may stall between storing the start
+/// and sending the call for as long as it holds the trigger (three quarters of `ack_wait`, which is 15 s by
+/// default). If its clock is behind, the step's full timeout then runs from that point. An append may also fail for
+/// 7 seconds during a leader change. If the owner crashes, the next process to receive its trigger takes over the
+/// attempt before any of this elapses.
 const OWNER_LATE_MS: u64 = 20_000;
 
-/// An attempt that another process is at work on.
+/// An attempt that another process is running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Left {
     pub step: StepId,
     pub attempt: u32,
-    /// The time after which the owner no longer ends the attempt.
+    /// The time after which the owner is assumed not to finish the attempt.
     pub due: Timestamp,
-    /// The whole delay from the start of the attempt, because nobody knows how much of it has
-    /// passed.
+    /// The full delay from the start of the attempt, because it is unknown how much of it has elapsed.
     pub after_ms: u64,
 }
 
 impl Left {
-    /// The name of the timer. There is one for each attempt.
+    /// Returns the timer's name. There is one timer per attempt.
     pub fn key(step: &StepId, attempt: u32) -> String {
         format!("left-{step}-{attempt}")
     }
 }
 
-/// Returns the attempts of other processes that this process leaves alone when it comes to rest.
-/// Each attempt names a wake-up that its owner holds, and the process that is given this wake-up
-/// next takes the attempt over. But a process that held the wake-up earlier may have acknowledged
-/// it before the attempt started, and the broker does not report that. If the owner then died,
-/// nothing would continue the attempt. Each attempt therefore gets a timer too.
+/// Returns the attempts that this process leaves to other processes when it goes idle.
+///
+/// Each attempt records a trigger that its owner holds, and the next process to receive that trigger takes over the
+/// attempt. However, a process that held the trigger earlier may have acknowledged it before the attempt started,
+/// which the broker does not report. If the owner then crashed, nothing would continue the attempt, so each attempt
+/// also gets a timer.
 pub fn left_to_others(state: &Execution, owner: Incarnation) -> Vec<Left> {
     let Some(run) = state.known().and_then(Known::run) else {
         return Vec::new();

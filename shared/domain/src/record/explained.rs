@@ -1,5 +1,5 @@
-//! An execution in sentences: what it waits for, since when, and what would move it. All the words
-//! that people read about this are here and in [`outcome`].
+//! Explains an execution in sentences: what it is waiting for, since when, and what would unblock it. All such
+//! user-facing text is here and in [`outcome`].
 
 use contracts::{
     facts::Eligible,
@@ -18,11 +18,10 @@ mod outcome;
 
 use outcome::{doubt, end, resolved, stopping, unfinished_compensation};
 
-/// The code of a step that no worker has taken.
+/// The error code of a step for which no worker is connected.
 const NO_WORKER: &str = "NO_WORKER";
 
-/// Explains how an execution stands. What needs somebody most comes first, and there is always one
-/// sentence.
+/// Explains the state of an execution, most urgent item first. Always returns at least one sentence.
 pub fn of(record: &ExecutionRecord) -> Vec<Explained> {
     let steps = || record.steps.iter().flatten();
     let mut all: Vec<Explained> = steps().filter_map(|step| doubt(record, step)).collect();
@@ -70,7 +69,7 @@ fn say(kind: Standing, text: impl Into<String>) -> Explained {
     }
 }
 
-/// Adds what would move it, and the operations that do so.
+/// Adds the recommended next action and the operations that perform it.
 fn then(
     explained: Explained,
     next: &str,
@@ -84,7 +83,7 @@ fn then(
     }
 }
 
-/// A sentence about a step, with the time that it has lasted and the time when it ends by itself.
+/// Builds a sentence about a step, with the time at which the state began and the time at which it expires.
 fn of_step(
     kind: Standing,
     step: &StepSummary,
@@ -118,7 +117,7 @@ fn lasting(
     }
 }
 
-/// A message without the full stop that it may have.
+/// Strips any trailing period from a message.
 fn bare(message: &str) -> &str {
     message.trim().trim_end_matches('.')
 }
@@ -128,22 +127,22 @@ fn paused(Pause { by, at, reason }: &Pause) -> Explained {
     let why = why.map_or_else(String::new, |why| format!(": {why}"));
     let explained = Explained {
         since: Some(*at),
-        ..say(Standing::Paused, format!("`{by}` paused it at {at}{why}."))
+        ..say(Standing::Paused, format!("Paused by `{by}` at {at}{why}."))
     };
     then(
         explained,
-        "Resume it. Until then no step begins, and votes count.",
+        "Resume the execution. Until then, no new steps start, but votes still count.",
         [OperationName::ExecutionResume],
     )
 }
 
-/// The steps that wait for one hold.
+/// Explains the steps blocked by one hold.
 fn held(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
     let (by, at) = (&hold.placed_by, hold.placed_at);
     let what = match &hold.scope {
-        HoldScope::All => "Everything new".to_owned(),
-        HoldScope::Actor(id) => format!("Everything that `{id}` asks for"),
-        HoldScope::Publisher(id) => format!("Every skill of `{}`", plain(id)),
+        HoldScope::All => "All new work".to_owned(),
+        HoldScope::Actor(id) => format!("All work requested by `{id}`"),
+        HoldScope::Publisher(id) => format!("Every skill published by `{}`", plain(id)),
         HoldScope::Skill(key) => format!("Skill `{key}`"),
     };
     let why = hold
@@ -157,48 +156,47 @@ fn held(HeldSteps { hold, steps }: &HeldSteps) -> Explained {
         step_id: steps.first().filter(|_| steps.len() == 1).cloned(),
         ..say(
             Standing::Held,
-            format!("{what} is held since {at} by `{by}`{why}."),
+            format!("{what} has been on hold since {at}, placed by `{by}`{why}."),
         )
     };
     if hold.everywhere {
-        let advice =
-            "The hold covers every workspace. An operator of the workspace `global` lifts it.";
+        let advice = "The hold applies to all workspaces. An operator of the `global` workspace must lift it.";
         return then(explained, advice, []);
     }
     then(
         explained,
-        "Lift the hold. Until then nothing new begins; votes, deadlines and expiries count.",
+        "Lift the hold. Until then, no new work starts, but votes, deadlines and expirations still apply.",
         [OperationName::HoldLift],
     )
 }
 
-/// The waits of an execution as a whole.
+/// Explains what the execution as a whole is waiting for.
 fn waiting(record: &ExecutionRecord) -> Option<Explained> {
     let waits = |kind| record.waiting_for.iter().flatten().any(|it| *it == kind);
     let (since, until) = (Some(record.updated_at), record.due_at);
     if waits(WaitingFor::Draft) {
-        let what = "It waits for an outside planner's draft of its plan";
+        let what = "The execution has been waiting for a draft from an external planner";
         Some(then(
             lasting(Standing::Draft, what, since, until),
-            "Offer a draft.",
+            "Submit a draft.",
             [OperationName::PlanCompile],
         ))
     } else if waits(WaitingFor::Start) {
-        let what = "It waits to be started by hand";
+        let what = "The execution has been waiting for a manual start";
         Some(then(
             lasting(Standing::Start, what, since, until),
-            "Start it, or cancel it.",
+            "Start or cancel the execution.",
             [
                 OperationName::ExecutionStart,
                 OperationName::ExecutionCancel,
             ],
         ))
     } else if waits(WaitingFor::Resume) && record.paused.is_none() {
-        // Records of long histories that an earlier version stored do not say who paused them.
-        let explained = say(Standing::Paused, "It is paused.");
+        // Records of long histories stored by an earlier release do not include who paused them.
+        let explained = say(Standing::Paused, "The execution is paused.");
         Some(then(
             explained,
-            "Resume it.",
+            "Resume the execution.",
             [OperationName::ExecutionResume],
         ))
     } else {
@@ -206,12 +204,12 @@ fn waiting(record: &ExecutionRecord) -> Option<Explained> {
     }
 }
 
-/// The wait of a step.
+/// Explains what a step is waiting for.
 fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
     match step.status {
         StepStatus::Blocked => {
             let approval = step.approval.as_ref()?;
-            let what = format!("waits for {}", votes(approval));
+            let what = format!("has been waiting for {}", votes(approval));
             let until = Some(approval.expires_at);
             let asked = of_step(Standing::Approval, step, &what, step.blocked_at, until);
             let why = bare(&approval.reason);
@@ -221,20 +219,21 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
             };
             let requester = record.actor.as_ref();
             let next = requester.map_or_else(String::new, |actor| {
-                format!(" `{}` asked for it, and has no vote.", actor.id)
+                format!(" `{}` is the requester and cannot vote.", actor.id)
             });
             let authors = approval.excluded.iter().flatten();
             let next = authors.fold(next, |next, id| {
-                format!("{next} `{id}` changed its inputs, and cannot approve it.")
+                format!("{next} `{id}` changed its inputs and cannot approve it.")
             });
             let too_few = if approval.excluded.is_some() {
-                " If too few approvers remain, add an approver, or reject it and submit the right inputs as a new request."
+                " If too few approvers remain, add an approver, or reject the step and submit a new request \
+                 with the correct inputs."
             } else {
                 ""
             };
             Some(then(
                 Explained { text, ..asked },
-                &format!("Approve or reject it.{next}{too_few}"),
+                &format!("Approve or reject the step.{next}{too_few}"),
                 [
                     OperationName::ExecutionApprove,
                     OperationName::ExecutionReject,
@@ -244,9 +243,9 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
         StepStatus::RetryWait if is_held(record, step) => None,
         StepStatus::RetryWait if step.error_code.as_deref() == Some(NO_WORKER) => {
             let skill = &step.uses.key;
-            let what = format!("waits for a worker that serves `{skill}`");
+            let what = format!("has been waiting for a `{skill}` worker to connect");
             let explained = of_step(Standing::Worker, step, &what, step.started_at, None);
-            let next = "Start the worker; if it runs, its log says whether the broker lets it in.";
+            let next = "Start the worker. If it is already running, check its log for broker authentication errors.";
             Some(Explained {
                 until: step.next_attempt_at,
                 ..then(explained, next, [])
@@ -254,7 +253,7 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
         }
         StepStatus::RetryWait if step.awaits_tool == Some(true) => {
             let why = bare(step.error_message.as_deref().unwrap_or("it is unavailable"));
-            let text = format!("Step `{}` waits for its tool: {why}.", step.id);
+            let text = format!("Step `{}` is waiting for its tool: {why}.", step.id);
             Some(Explained {
                 step_id: Some(step.id.clone()),
                 until: step.next_attempt_at,
@@ -267,7 +266,7 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
             let message = step.error_message.as_deref().map(bare);
             let why = message.map_or_else(String::new, |message| format!(": {message}"));
             let text = format!(
-                "Step `{}` is tried again at {at}, after `{code}`{why}.",
+                "Step `{}` will be retried at {at} after failing with `{code}`{why}.",
                 step.id
             );
             Some(Explained {
@@ -277,7 +276,7 @@ fn awaited(record: &ExecutionRecord, step: &StepSummary) -> Option<Explained> {
             })
         }
         StepStatus::Proposed => {
-            let what = "is being judged with its inputs";
+            let what = "is being evaluated with its resolved inputs";
             Some(of_step(Standing::Working, step, what, None, None))
         }
         StepStatus::Started | StepStatus::Waiting => under_way(step),
@@ -295,7 +294,7 @@ fn is_held(record: &ExecutionRecord, step: &StepSummary) -> bool {
     held.any(|held| held.steps.contains(&step.id))
 }
 
-/// A step whose end is awaited.
+/// Explains a step that is running or awaiting completion.
 fn under_way(step: &StepSummary) -> Option<Explained> {
     let (since, until) = (step.started_at, step.due_at);
     match step.status {
@@ -303,18 +302,18 @@ fn under_way(step: &StepSummary) -> Option<Explained> {
             of_step(
                 Standing::Completion,
                 step,
-                "was accepted by its worker, and waits for a report of its end",
+                "was accepted by its worker and has been waiting for its result",
                 since,
                 until,
             ),
-            "Whoever works on it reports its end.",
+            "The person or system doing the work must report the result.",
             [OperationName::StepReport],
         )),
         StepStatus::Started if let Some(name) = &step.awaited_signal => Some(then(
             of_step(
                 Standing::Completion,
                 step,
-                &format!("waits for the signal `{name}`"),
+                &format!("has been waiting for the signal `{name}`"),
                 since,
                 until,
             ),
@@ -322,11 +321,11 @@ fn under_way(step: &StepSummary) -> Option<Explained> {
             [OperationName::ExecutionSignal],
         )),
         StepStatus::Started if step.uses.key.as_str() == "core.wait" => {
-            let what = "lets time pass";
+            let what = "has been waiting on a timer";
             Some(of_step(Standing::Time, step, what, since, until))
         }
         StepStatus::Started => {
-            let what = "is under way";
+            let what = "has been running";
             Some(of_step(Standing::Working, step, what, since, until))
         }
         StepStatus::Pending
@@ -341,7 +340,7 @@ fn under_way(step: &StepSummary) -> Option<Explained> {
     }
 }
 
-/// The votes that are missing, and the people who may give them.
+/// Describes the missing approvals and who may give them.
 fn votes(approval: &OpenApproval) -> String {
     let given = u32::try_from(approval.votes.len()).unwrap_or(u32::MAX);
     let missing = approval.quorum.saturating_sub(given);
@@ -352,7 +351,7 @@ fn votes(approval: &OpenApproval) -> String {
         (some, _) => format!("{some} more approvals"),
     };
     let name = |eligible: &Eligible| match eligible {
-        Eligible::Grant(grant) => format!("someone who holds `{grant}`"),
+        Eligible::Grant(grant) => format!("anyone with the `{grant}` grant"),
         Eligible::Principal(id) => format!("`{id}`"),
     };
     let deputies = approval.deputies.iter().flatten();
@@ -360,19 +359,21 @@ fn votes(approval: &OpenApproval) -> String {
         deputies.map(|it| format!("{} (from {} until {})", name(&it.who), it.from, it.until));
     let eligible = approval.eligible.iter().map(name).chain(deputies);
     let eligible = eligible.collect::<Vec<_>>().join(" or ");
-    format!("{missing} by {eligible}")
+    format!("{missing} from {eligible}")
 }
 
-/// The move of the services, if nothing from outside is awaited.
+/// Explains what the services will do next when no external input is needed.
 fn next_move(record: &ExecutionRecord) -> Explained {
     let text = match record.status {
-        Status::Received | Status::AwaitingDraft | Status::Drafted => "Its plan is being made.",
-        Status::Compiled => "Its plan is being judged.",
+        Status::Received | Status::AwaitingDraft | Status::Drafted => "The plan is being compiled.",
+        Status::Compiled => "The plan is being evaluated.",
         Status::Verified if record.verdict == Some(Verdict::Blocked) => {
-            "Its plan is being refused."
+            "The plan is being rejected."
         }
-        Status::Verified if record.mode == Some(Mode::Observe) => "It is about to end.",
-        Status::Verified => "It is about to run.",
+        Status::Verified if record.mode == Some(Mode::Observe) => {
+            "The execution is about to finish."
+        }
+        Status::Verified => "The execution is about to start.",
         Status::Running
         | Status::Blocked
         | Status::Paused
@@ -380,7 +381,7 @@ fn next_move(record: &ExecutionRecord) -> Explained {
         | Status::Completed
         | Status::Failed
         | Status::Rejected
-        | Status::Corrupt => "Its next step is about to begin.",
+        | Status::Corrupt => "The next step is about to start.",
     };
     say(Standing::Working, text)
 }
