@@ -1,5 +1,5 @@
-//! Capabilities, as in the reference contract: the sets of features that a caller can ask a
-//! deployment for.
+//! Capabilities, as defined by the reference contract: the feature sets that a caller can require from a
+//! deployment.
 
 /// A named set of operations and events.
 #[derive(Debug)]

@@ -1,12 +1,12 @@
-//! The list of everything this build offers, for programs that check before they use it.
+//! The catalog of everything this build offers, for feature detection by clients.
 
 use serde_json::{Value, json};
 
 use super::{CAPABILITIES, Capability, NOT_SERVED, OperationName, Provided, VERSION, event_key};
 use crate::{event::EventName, subject::API_ROOT};
 
-/// Capabilities, operations and events, with their versions, and the operations of the reference
-/// contract that are not served.
+/// Returns the capabilities, operations and events with their versions, and the reference contract operations that
+/// are not implemented.
 pub fn document() -> Value {
     json!({
         "version": VERSION,

@@ -1,4 +1,4 @@
-//! Intents that arrive as `CloudEvents`. This is another way to call `intent.submit`.
+//! Intents submitted as `CloudEvents`, an alternative way to call `intent.submit`.
 
 use serde_json::{Map, Value, json};
 
@@ -11,61 +11,61 @@ use crate::problem::Code;
 /// The path to which events are posted.
 pub const PATH: &str = "/v1/events";
 
-/// The media type of one event, as one JSON object.
+/// The media type of a single event encoded as a JSON object.
 pub const STRUCTURED: &str = "application/cloudevents+json";
 
-/// The media type of several events, as one JSON array.
+/// The media type of a batch of events encoded as a JSON array.
 pub const BATCH: &str = "application/cloudevents-batch+json";
 
-/// The most events in a batch: as many as a producer gathers in a moment. A body has room for some
-/// thousands.
+/// The maximum number of events in a batch, sized for what a producer collects in a short interval. The body size
+/// limit alone would allow several thousand.
 pub const BATCH_MAX: usize = 256;
 
-/// The longest `id` and `source`: longer than any that a producer writes.
+/// The maximum lengths of `id` and `source`. Both exceed what producers use in practice.
 pub const ID_CHARS_MAX: usize = 255;
 pub const SOURCE_CHARS_MAX: usize = 1024;
 
-/// The operation that an event asks for. Its key is the type of the event.
+/// The operation that an event invokes. Its key is the event type.
 pub const OPERATION: OperationName = OperationName::IntentSubmit;
 
-/// The errors that may be answered.
+/// Returns the errors that this endpoint can return.
 pub fn errors() -> impl Iterator<Item = Code> {
     let operation = OPERATION.entry().all_errors();
     operation.chain([Code::BatchIncomplete])
 }
 
-/// The attributes that have a meaning here, each with its schema and description.
+/// Returns the supported attributes, each with its schema and description.
 pub(super) fn attributes() -> [(&'static str, Value, &'static str); 5] {
     [
         (
             "specversion",
             json!({ "type": "string", "const": "1.0" }),
-            "the version of CloudEvents.",
+            "the CloudEvents version.",
         ),
         (
             "id",
             json!({ "type": "string", "minLength": 1, "maxLength": ID_CHARS_MAX }),
-            "with the source, what makes a repetition the same event.",
+            "the event ID. Events with the same `source` and `id` are treated as duplicates.",
         ),
         (
             "source",
             json!({ "type": "string", "minLength": 1, "maxLength": SOURCE_CHARS_MAX }),
-            "a URI reference, of whoever makes the ids.",
+            "a URI reference that identifies the producer that assigns the IDs.",
         ),
         (
             "type",
             json!({ "type": "string", "const": OPERATION.entry().key }),
-            "the one that is taken.",
+            "the event type. Only this type is accepted.",
         ),
         (
             "traceparent",
             json!({ "type": "string" }),
-            "W3C trace context; it goes before that of the request.",
+            "W3C trace context. It takes precedence over the request's trace context.",
         ),
     ]
 }
 
-/// The schema of one event in structured mode.
+/// Returns the schema of an event in structured mode.
 pub(super) fn structured() -> Value {
     let mut properties: Map<String, Value> = attributes()
         .into_iter()
@@ -86,11 +86,11 @@ pub(super) fn structured() -> Value {
     let base64 = json!({
         "type": "string",
         "contentEncoding": "base64",
-        "description": "Instead of `data`: its bytes.",
+        "description": "The base64-encoded data, as an alternative to `data`.",
     });
     properties.insert("data_base64".to_owned(), base64);
     json!({
-        "description": "A `CloudEvent` in structured mode; other attributes are let pass.",
+        "description": "A `CloudEvent` in structured mode. Additional attributes are allowed.",
         "type": "object",
         "properties": properties,
         "required": ["specversion", "id", "source", "type"],

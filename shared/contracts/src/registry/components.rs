@@ -10,7 +10,7 @@ use super::OperationName;
 const DEFINITIONS: &str = "#/$defs/";
 const COMPONENTS: &str = "#/components/schemas/";
 
-/// Schemas by name. Definitions that several schemas share become one component.
+/// Schemas keyed by name. A definition shared by several schemas becomes one component.
 #[derive(Default)]
 pub(super) struct Components(BTreeMap<String, Value>);
 
@@ -22,7 +22,7 @@ impl Components {
         reference(name)
     }
 
-    /// Returns the schema itself. Its definitions become components.
+    /// Returns the schema inline and adds its definitions as components.
     pub fn inline(&mut self, schema: Schema) -> Value {
         let mut schema = schema.to_value();
         if let Value::Object(members) = &mut schema {
@@ -48,7 +48,7 @@ impl Components {
         self.0
     }
 
-    /// The input of an operation, without the members that are in the path.
+    /// Returns a reference to an operation's input schema without the fields that are path parameters.
     pub fn without(&mut self, operation: OperationName, in_path: &[&str]) -> Value {
         let name = component(operation, "Input");
         if in_path.is_empty() {
@@ -90,7 +90,7 @@ pub(super) fn point_to_components(value: &mut Value) {
     }
 }
 
-/// The name of an operation's component, such as `IntentSubmitInput`.
+/// Returns the name of an operation's component, such as `IntentSubmitInput`.
 pub(super) fn component(operation: OperationName, side: &str) -> String {
     camel(operation.short()) + side
 }

@@ -1,7 +1,7 @@
 //! Example inputs, one for each operation.
 //!
-//! Values that only a running system can give are named constants here. A test replaces them with
-//! real values, sends each example, and compares the answers with the published schemas.
+//! Values that only a running system can provide are named constants. A test replaces them with real values, sends
+//! each example, and validates the responses against the published schemas.
 
 use serde_json::{Map, Value, json};
 
@@ -19,18 +19,18 @@ pub const PLAN: &str = "9da1d29b-0850-5fd2-a55b-3ab1e6140ced";
 pub const BLOCK: &str = "1f0c4f0a-52c1-5d2b-a8a7-3b0f6a559c1e";
 pub const INCIDENT: &str = "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192:1";
 
-/// Digests of the plan and the inputs that a voter was shown.
+/// Digests of the plan and inputs that an approver reviewed.
 pub const PLAN_HASH: &str = "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08";
 pub const INPUTS_DIGEST: &str = "2c26b46b68ffc68ff99b453c1d30413413422d706483bfa0f98a5e886266e7ae";
 
-/// The token of one call. Only the called worker has it.
+/// The completion token of a call. Only the worker that received the call has it.
 pub const TOKEN: &str = "fcde2b2edba56bf408601fb721fe9b5c338d10ee429ea04fae5511b68fbf8fb9";
 
-/// The signature of another manifest. Each manifest needs its own.
+/// A placeholder signature from a different manifest. Each manifest needs its own.
 pub const SIGNATURE: &str =
     "atvVDauWvs5fZ+rXnzdcY7jsI6Dq8mPQptukn0fCwflL4goCb+2sR5KMOKZHzHAljmtwBD38j4aMKY14DRJaAA==";
 
-/// An example input of the operation, by member.
+/// Returns an example input for the operation.
 pub fn input(name: OperationName) -> Map<String, Value> {
     match written(name) {
         Value::Object(members) => members,
@@ -161,7 +161,7 @@ fn schedule() -> Value {
     })
 }
 
-/// The scope of a hold: what one program asks for.
+/// A hold scope that covers everything one client requests.
 const HELD: &str = "actor:nightly-import";
 
 const READS: &str = "@id(\"reads-run-by-themselves\")\n@reason(\"reading changes nothing\")\n\

@@ -1,4 +1,4 @@
-//! Live feeds: a `GET` request whose answer is an open stream of server-sent events.
+//! Live feeds: `GET` endpoints that respond with a stream of server-sent events.
 
 use schemars::Schema;
 
@@ -8,25 +8,25 @@ use crate::{
     problem::Code,
 };
 
-/// A live feed. Each message is a complete `CloudEvent`, and its `id` is the position from which a
-/// reader resumes.
+/// A live feed. Each message is a complete `CloudEvent`, and its `id` is the position from which a client can
+/// resume.
 #[derive(Debug)]
 pub struct Feed {
     pub path: &'static str,
     /// The `operationId` in the API description.
     pub key: &'static str,
     pub what: &'static str,
-    /// The grant that the feed itself needs. Its messages may need more, see `what`.
+    /// The grant required to open the feed. Individual messages may require more; see `what`.
     pub grant: Grant,
     pub parameters: &'static [Parameter],
-    /// True if the feed ends. A reader that resumes after the end gets status 204.
+    /// Whether the feed is finite. A client that resumes after the end receives status 204.
     pub ends: bool,
-    /// Errors besides [`FEED_ERRORS`].
+    /// Errors in addition to [`FEED_ERRORS`].
     pub errors: &'static [Code],
 }
 
 impl Feed {
-    /// The extension attribute of an event that tells how its execution stands after it.
+    /// The extension attribute that contains the execution's status after the event.
     pub const STATUS: &str = "status";
 }
 
@@ -98,11 +98,11 @@ impl FeedName {
 static WORKSPACE: Feed = Feed {
     path: "/v1/events",
     key: "events.feed",
-    what: "Every event of the workspace that fits the filters, from the given position on, or \
-        from now on where none is given. Events of one stream come in its order. Events of skills \
-        need the grant `skill.read` and those of policies `policy.read`: without it they are left \
-        out. Without `trace.read` and `trace.payloads`, `data` holds personal members only of what \
-        the caller asked for.",
+    what: "Streams all events in the workspace that match the filters, starting from the specified position or, \
+     by default, from now. Events from the same stream are delivered in order. Skill events require the \
+     `skill.read` grant and policy events require `policy.read`; otherwise they are omitted. Unless the \
+     caller has `trace.read` and `trace.payloads`, `data` includes personal data only for the caller's own \
+     requests.",
     grant: Grant::ExecutionRead,
     parameters: &[
         LAST_EVENT_ID,
@@ -110,27 +110,27 @@ static WORKSPACE: Feed = Feed {
         Parameter {
             name: "back",
             place: Place::Query,
-            what: "Begins that many events of each stream earlier: before the given position, or before now \
-                where none is given. Events of other workspaces count too.",
+            what: "Starts this many events earlier in each stream, relative to the specified position or, by \
+             default, to now. Events from other workspaces count toward this number.",
             schema: || schemars::schema_for!(u32),
         },
         Parameter {
             name: "type",
             place: Place::Query,
-            what: "Names of events, such as `execution.completed`, several times or separated by \
-                commas; with `*` at the end, all that begin so: `execution.step.*`.",
+            what: "Filters by event name, such as `execution.completed`. Repeat the parameter or separate names \
+             with commas. A trailing `*` matches a prefix, as in `execution.step.*`.",
             schema: || schemars::schema_for!(Several<String>),
         },
         Parameter {
             name: "executionId",
             place: Place::Query,
-            what: "Only what happens to this execution.",
+            what: "Returns only the events of this execution.",
             schema: || schemars::schema_for!(ExecutionId),
         },
         Parameter {
             name: "status",
             place: Place::Query,
-            what: "Only events after which their execution stands so.",
+            what: "Returns only events after which the execution has one of these statuses.",
             schema: || schemars::schema_for!(Several<Status>),
         },
     ],
@@ -141,15 +141,15 @@ static WORKSPACE: Feed = Feed {
 static EXECUTION: Feed = Feed {
     path: "/v1/executions/{executionId}/events",
     key: "execution.feed",
-    what: "What happened to an execution from the first event on, or from the given position on, \
-        and what happens until it ends. Without `trace.read` and `trace.payloads`, `data` holds \
-        personal members only if the caller asked for it.",
+    what: "Streams the events of an execution until it finishes, starting from the specified position or, by \
+     default, from the first event. Unless the caller has `trace.read` and `trace.payloads`, `data` includes \
+     personal data only if the caller is the requester.",
     grant: Grant::ExecutionRead,
     parameters: &[
         Parameter {
             name: "executionId",
             place: Place::Path,
-            what: "The execution.",
+            what: "The execution ID.",
             schema: || schemars::schema_for!(ExecutionId),
         },
         LAST_EVENT_ID,
@@ -157,9 +157,9 @@ static EXECUTION: Feed = Feed {
         Parameter {
             name: "progress",
             place: Place::Query,
-            what: "With `true`, the feed also has messages of the SSE event type `progress`, without an id: \
-                the progress that workers report for running steps. They are not stored, may be lost, and \
-                are sent only to readers who may see payloads.",
+            what: "Whether to include the progress that workers report for running steps. Progress messages have \
+             the SSE event type `progress` and no ID. They are not stored, may be lost, and are sent only to \
+             clients that are allowed to read payloads.",
             schema: || schemars::schema_for!(bool),
         },
     ],
@@ -170,10 +170,10 @@ static EXECUTION: Feed = Feed {
 static APPROVALS: Feed = Feed {
     path: "/v1/approvals/events",
     key: "approval.feed",
-    what: "What changes the answer of `controlPlane.approval.list`: the blocks that the caller may \
-        vote on, the votes, and what ends the waiting, from the given position on, or from now on \
-        where none is given. Without `trace.read` and `trace.payloads`, `data` holds personal \
-        members only of what the caller asked for.",
+    what: "Streams the events that change the result of `controlPlane.approval.list`: approval requests that the \
+     caller may vote on, votes, and events that close a request. It starts from the specified position or, \
+     by default, from now. Unless the caller has `trace.read` and `trace.payloads`, `data` includes personal \
+     data only for the caller's own requests.",
     grant: Grant::ExecutionRead,
     parameters: &[LAST_EVENT_ID, AFTER],
     ends: false,
@@ -183,14 +183,14 @@ static APPROVALS: Feed = Feed {
 const LAST_EVENT_ID: Parameter = Parameter {
     name: "Last-Event-ID",
     place: Place::Header,
-    what: "The `id` of the last message that was read: the feed goes on after it.",
+    what: "The `id` of the last message received. The feed resumes after it.",
     schema: || schemars::schema_for!(Positions),
 };
 
 const AFTER: Parameter = Parameter {
     name: "after",
     place: Place::Query,
-    what: "As `Last-Event-ID`, for who cannot send headers; the header counts where both are \
-        given. `v1` is before everything.",
+    what: "An alternative to `Last-Event-ID` for clients that cannot send headers. If both are specified, the \
+     header takes precedence. Use `v1` to start from the beginning.",
     schema: || schemars::schema_for!(Positions),
 };

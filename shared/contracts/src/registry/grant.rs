@@ -1,10 +1,10 @@
-//! Grants: what a credential allows.
+//! Grants: the permissions of a credential.
 
 use std::{fmt, str::FromStr};
 
 use crate::facts::{Actor, ActorType};
 
-/// A text that is not a grant.
+/// A string that is not a known grant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown grant `{0}`")]
 pub struct UnknownGrant(String);
@@ -28,55 +28,57 @@ macro_rules! grants {
 grants! {
     IntentSubmit = "intent.submit";
     PlanCompile = "plan.compile";
-    /// Everything that an outside planner needs: it may offer a draft if one is awaited.
+    /// Permits submitting a draft to an execution that is waiting for one. This is the only grant that an external
+    /// planner needs.
     PlanDraft = "plan.draft";
     PlanVerify = "plan.verify";
     ExecutionStart = "execution.start";
-    /// Permits votes, for or against.
+    /// Permits voting to approve or reject a step.
     ExecutionApprove = "execution.approve";
     ExecutionCancel = "execution.cancel";
-    /// Permits holding a run back and letting it go on.
+    /// Permits pausing and resuming a run.
     ExecutionPause = "execution.pause";
     ExecutionRetry = "execution.retry";
-    /// Permits holding back everything that is new in a workspace, or a part of it, and lifting that.
+    /// Permits placing and lifting holds on all or part of a workspace.
     HoldSet = "hold.set";
-    /// Permits having intents submitted at set times. They still need `intent.submit` at each of them.
+    /// Permits creating schedules. The owner must also have `intent.submit` at the time of each run.
     ScheduleCreate = "schedule.create";
     ScheduleList = "schedule.list";
-    /// Permits ending schedules, also those of others.
+    /// Permits disabling schedules, including those of other principals.
     ScheduleDisable = "schedule.disable";
-    /// Permits saying what became of a step that failed or may have been done.
+    /// Permits recording the outcome of a step that failed or has an unknown outcome.
     ExecutionResolve = "execution.resolve";
     /// Permits sending signals to executions.
     ExecutionSignal = "execution.signal";
     /// Permits commenting on executions. `execution.signal` and `execution.approve` each include it.
     ExecutionComment = "execution.comment";
-    /// Permits reporting the outcome of a step, with the token of its call.
+    /// Permits reporting the result of a step, using the completion token of its call.
     StepReport = "step.report";
     ExecutionRead = "execution.read";
     TraceRead = "trace.read";
     /// Permits reading the payloads of a trace, which contain personal data.
     TracePayloads = "trace.payloads";
-    /// Permits reading whole histories, with every byte and all the facts behind their decisions.
+    /// Permits reading complete histories exactly as stored, including all the facts behind their decisions.
     EvidenceRead = "evidence.read";
-    /// Permits looking at the state of the services.
+    /// Permits reading the status of the services.
     HealthRead = "health.read";
-    /// Permits saying that the cause of an incident is removed.
+    /// Permits resolving incidents.
     IncidentResolve = "incident.resolve";
     PolicyActivate = "policy.activate";
     PolicyRead = "policy.read";
-    /// Permits choosing who is told of what, and sending a test message.
+    /// Permits setting notification rules and sending test messages.
     NoticeSet = "notice.set";
     NoticeRead = "notice.read";
     SkillInstall = "skill.install";
     SkillDisable = "skill.disable";
     SkillRead = "skill.read";
-    /// Permits naming someone else as the acting principal.
+    /// Permits acting on behalf of another principal.
     ActAs = "act-as";
 }
 
 impl Grant {
-    /// An agent never votes and never says what became of a step, whatever its credential says.
+    /// Returns whether this type of actor may hold the grant. An agent can never vote or resolve a step, regardless
+    /// of its credential.
     pub const fn may_be_held_by(self, kind: ActorType) -> bool {
         !matches!(
             (self, kind),
@@ -87,7 +89,7 @@ impl Grant {
         )
     }
 
-    /// The other grants that include this one.
+    /// Returns the other grants that imply this one.
     pub const fn included_in(self) -> &'static [Self] {
         if matches!(self, Self::ExecutionComment) {
             &[Self::ExecutionSignal, Self::ExecutionApprove]

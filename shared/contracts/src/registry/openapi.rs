@@ -1,12 +1,12 @@
-//! The interface over HTTP, as an `OpenAPI` 3.1 document.
+//! The HTTP interface as an `OpenAPI` 3.1 document.
 //!
-//! It is generated from the registry alone, so that the published description matches the service.
+//! It is generated entirely from the registry, so that the published description matches the service.
 //!
-//! * [`cloud_events`]: intents that arrive as events
+//! * [`cloud_events`]: intents submitted as events
 //! * [`feeds`]: live feeds
-//! * [`published`]: paths besides operations and feeds
-//! * [`session`]: signing in and out with a browser
-//! * [`parts`]: what these sections are made of
+//! * [`published`]: endpoints other than operations and feeds
+//! * [`session`]: browser sign-in and sign-out
+//! * [`parts`]: building blocks shared by these sections
 
 mod cloud_events;
 mod feeds;
@@ -26,7 +26,7 @@ use super::{
 };
 use crate::problem::Problem;
 
-/// The whole document.
+/// Returns the complete document.
 pub fn document() -> Value {
     let mut components = Components::default();
     components.add("Problem", schemars::schema_for!(Problem));
@@ -64,14 +64,14 @@ pub fn document() -> Value {
         "info": {
             "title": "Control Plane",
             "version": VERSION,
-            "description": "Governed execution of what agents and people intend. Commands and \
-                queries are `POST /v1/<operation>`; live feeds are server-sent events; every \
-                refusal is a problem of RFC 9457 with a stable `code`.",
+            "description": "The HTTP API for governed execution of intents from agents and users. Commands and queries use \
+             `POST /v1/<operation>`. Live feeds use server-sent events. Errors are returned as RFC 9457 \
+             problem details with a stable `code`.",
             "license": { "name": "Apache-2.0", "identifier": "Apache-2.0" },
         },
         "servers": [{
             "url": "/",
-            "description": "One address for commands and queries: where this document was read.",
+            "description": "The server that provided this document. It handles both commands and queries.",
         }],
         "security": [{ "bearer": [] }],
         "tags": tags(),
@@ -81,7 +81,7 @@ pub fn document() -> Value {
                 "bearer": {
                     "type": "http",
                     "scheme": "bearer",
-                    "description": "The token of a principal, for one workspace.",
+                    "description": "A principal's token, valid for one workspace.",
                 },
             },
             "schemas": components.into_schemas(),
@@ -94,7 +94,7 @@ fn post(name: OperationName, input: &Value, output: &Value) -> Value {
     described(name, "", &headers(name), output, Some((input, example)))
 }
 
-/// Describes a command at the path of a resource. Members that are in the path become parameters.
+/// Describes a command at a resource path. Input fields that appear in the path become path parameters.
 fn command(resource: &Resource, input: &Value, output: &Value) -> Value {
     let schema = resource.operation.entry().input().to_value();
     let properties = schema.get("properties").and_then(Value::as_object);
@@ -123,14 +123,14 @@ fn headers(name: OperationName) -> Vec<Value> {
         parameters.push(json!({
             "name": "Idempotency-Key",
             "in": "header",
-            "description": "A request that is sent again under the same key is carried out once.",
+            "description": "Requests that are repeated with the same key are applied only once.",
             "schema": { "type": "string", "minLength": 1, "maxLength": 255, "pattern": "^[ -~]+$" },
         }));
     }
     parameters
 }
 
-/// Describes a query by `GET`. The members of the input become query parameters.
+/// Describes a query sent with `GET`. Input fields become query parameters.
 fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> Value {
     let schema = name.entry().input().to_value();
     let required = schema.get("required").and_then(Value::as_array);
@@ -150,7 +150,7 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
             "required": in_path || is_required(member),
             "schema": schema,
         });
-        // An object gets no example: nobody should copy a document into a query string.
+        // Omit examples for objects, to discourage putting documents in a query string.
         let shown = example.get(member).filter(|value| !value.is_object());
         if let (Some(shown), Some(parameter)) = (shown, parameter.as_object_mut()) {
             parameter.insert("example".to_owned(), shown.clone());
@@ -162,7 +162,7 @@ fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> V
         .pointer_mut("/responses")
         .and_then(Value::as_object_mut)
     {
-        let unchanged = "It is as the caller has it: no body.";
+        let unchanged = "The caller's cached response is still current. No body is returned.";
         responses.insert(
             "304".to_owned(),
             json!({ "description": unchanged, "headers": etag() }),
@@ -175,8 +175,7 @@ fn if_none_match() -> Value {
     json!({
         "name": "If-None-Match",
         "in": "header",
-        "description": "The `ETag` of an answer that the caller has: where it is still the answer, \
-            304 says so.",
+        "description": "The `ETag` of a cached response. If the response has not changed, the server returns 304.",
         "schema": { "type": "string" },
     })
 }
@@ -184,7 +183,7 @@ fn if_none_match() -> Value {
 fn etag() -> Value {
     json!({
         "ETag": {
-            "description": "Of the answer, whatever its `position`.",
+            "description": "The entity tag of the response. It does not depend on `position`.",
             "schema": { "type": "string" },
         },
     })
@@ -224,14 +223,14 @@ fn described(
 
 fn responses(name: OperationName, output: &Value) -> Value {
     let done = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
-    let mut answer = done("Done.");
+    let mut answer = done("The request succeeded.");
     if let (Kind::Query, Some(members)) = (name.entry().kind, answer.as_object_mut()) {
         members.insert("headers".to_owned(), etag());
     }
     let mut responses = Map::from_iter([("200".to_owned(), answer)]);
     if name == OperationName::IntentSubmit {
-        responses.insert("200".to_owned(), done("It was submitted before."));
-        responses.insert("201".to_owned(), done("An execution of its own."));
+        responses.insert("200".to_owned(), done("The intent was already submitted."));
+        responses.insert("201".to_owned(), done("An execution was created."));
     }
     responses.extend(refusals(name.entry().all_errors()));
     Value::Object(responses)

@@ -24,19 +24,19 @@ pub struct Operation {
     pub version: &'static str,
     pub kind: Kind,
     pub section: Section,
-    /// Absent for operations that are not in the reference contract.
+    /// The capability that provides the operation. `None` for operations that are not in the reference contract.
     pub capability: Option<&'static str>,
     pub grant: Grant,
-    /// Members of the input that change the required grant.
+    /// Input fields that change the required grant.
     pub variations: &'static [Variation],
-    /// Members of the input that hold personal data.
+    /// Input fields that contain personal data.
     pub pii: &'static [&'static str],
-    /// Paths into the output that hold personal data; `*` stands for each item.
+    /// Output paths that contain personal data. `*` matches every item.
     pub output_pii: &'static [&'static str],
     pub idempotent: bool,
-    /// Errors besides [`COMMON_ERRORS`].
+    /// Errors in addition to [`COMMON_ERRORS`].
     pub errors: &'static [Code],
-    /// Events that are appended for the operation, by whichever service.
+    /// Events that any service appends as a result of the operation.
     pub emits: &'static [EventName],
     input: fn() -> Schema,
     output: fn() -> Schema,
@@ -57,17 +57,17 @@ impl Kind {
     }
 }
 
-/// A change of the required grant by a member of the input.
+/// A change to the required grant that depends on an input field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Variation {
-    /// The given grant is enough if the member is present.
+    /// This grant is sufficient if the field is present.
     Suffices { member: &'static str, grant: Grant },
-    /// The given grant is also needed for executions of others if the member is true. The requester
-    /// is known only once the execution is read, so the service that answers checks it.
+    /// If the field is true, this grant is also required for other principals' executions. The requester is known
+    /// only after the execution is loaded, so the service that handles the request performs the check.
     NeededForOthers { member: &'static str, grant: Grant },
 }
 
-/// A row of the reference contract that this build knows but does not serve.
+/// An operation of the reference contract that this build recognizes but does not implement.
 #[derive(Debug)]
 pub struct NotServed {
     pub key: &'static str,
@@ -97,7 +97,7 @@ pub const COMMON_ERRORS: [Code; 17] = [
 ];
 
 impl OperationName {
-    /// The name in paths and subjects, without the leading `controlPlane.`.
+    /// Returns the name used in paths and subjects, without the `controlPlane.` prefix.
     pub fn short(self) -> &'static str {
         let key = self.entry().key;
         key.strip_prefix(ROOT)
@@ -105,7 +105,7 @@ impl OperationName {
             .unwrap_or(key)
     }
 
-    /// True if an `Idempotency-Key` makes a repeated request the same one.
+    /// Returns whether the operation deduplicates requests by `Idempotency-Key`.
     pub const fn takes_key(self) -> bool {
         matches!(
             self,
@@ -119,7 +119,7 @@ impl OperationName {
 }
 
 impl Operation {
-    /// A row of the reference contract with default values.
+    /// Creates an entry for a reference contract operation, with default values.
     const fn of(
         key: &'static str,
         kind: Kind,
@@ -145,22 +145,22 @@ impl Operation {
         }
     }
 
-    /// The JSON Schema of the input.
+    /// Returns the JSON Schema of the input.
     pub fn input(&self) -> Schema {
         (self.input)()
     }
 
-    /// The JSON Schema of the output.
+    /// Returns the JSON Schema of the output.
     pub fn output(&self) -> Schema {
         (self.output)()
     }
 
-    /// Every error that the operation may return.
+    /// Returns all errors that the operation can return.
     pub fn all_errors(&self) -> impl Iterator<Item = Code> {
         COMMON_ERRORS.into_iter().chain(self.errors.iter().copied())
     }
 
-    /// Checks that `actor` may ask for this operation with `input`. The error is the missing grant.
+    /// Checks that `actor` may call this operation with `input`. On failure, returns the missing grant.
     pub fn authorise(&self, actor: &Actor, input: &Map<String, Value>) -> Result<(), Grant> {
         let given = |member: &str| input.get(member).is_some_and(|value| !value.is_null());
         let mut enough = self.grant.is_held_by(actor);

@@ -1,4 +1,4 @@
-//! The building blocks of the document's sections.
+//! Building blocks shared by the document's sections.
 
 use schemars::{JsonSchema, Schema};
 use serde_json::{Map, Value, json};
@@ -7,15 +7,15 @@ use crate::registry::components::Components;
 
 pub(super) const JSON: &str = "application/json";
 
-/// The place of a reply subject that only the caller knows. NATS sends it beside a message and not
-/// among its headers, but `AsyncAPI` can name it only as a header.
+/// The location of a reply subject that only the caller knows. NATS sends it separately from the message headers,
+/// but `AsyncAPI` can describe it only as a header.
 pub(super) const REPLY_TO: &str = "$message.header#/reply";
 
 pub(super) fn tagged((name, _): (&str, &str)) -> Value {
     json!([{ "name": name }])
 }
 
-/// Parts of the document, by name.
+/// The parts of the document, keyed by name.
 #[derive(Default)]
 pub(super) struct Parts {
     pub(super) schemas: Components,
@@ -29,8 +29,8 @@ impl Parts {
         self.messages.insert(name.to_owned(), message);
     }
 
-    /// Adds a channel at this address, whose tokens in braces are parameters. The address is `None`
-    /// if only the caller knows it.
+    /// Adds a channel. Tokens in braces in the address are parameters. The address is `None` if only the caller
+    /// knows it.
     pub(super) fn channel<'a>(
         &mut self,
         name: &str,
@@ -68,7 +68,7 @@ pub(super) fn reference(path: &[&str]) -> Value {
     json!({ "$ref": format!("#/{}", path.join("/")) })
 }
 
-/// References to the messages of a channel that an operation uses.
+/// Returns references to the channel messages that an operation uses.
 pub(super) fn messages_of(channel: &str, names: &[&str]) -> Value {
     let messages = names.iter();
     messages
@@ -80,7 +80,7 @@ pub(super) fn security(user: &str) -> Value {
     json!([reference(&["components", "securitySchemes", user])])
 }
 
-/// A header: its name, its schema, and its description.
+/// A header's name, schema and description.
 pub(super) struct Header {
     pub(super) name: String,
     pub(super) is_required: bool,
@@ -88,7 +88,7 @@ pub(super) struct Header {
     pub(super) what: &'static str,
 }
 
-/// A header that is always present.
+/// Creates a required header.
 pub(super) fn always(name: impl Into<String>, schema: Value, what: &'static str) -> Header {
     Header {
         is_required: true,
@@ -109,7 +109,7 @@ pub(super) fn traceparent() -> Header {
     sometimes(
         "traceparent",
         text(),
-        "W3C trace context: what follows belongs to this trace.",
+        "W3C trace context. Work caused by this message becomes part of this trace.",
     )
 }
 
@@ -117,11 +117,11 @@ pub(super) fn tracestate() -> Header {
     sometimes(
         "tracestate",
         text(),
-        "W3C trace context: what the systems on the way say of the trace.",
+        "W3C trace state: vendor-specific trace data added by upstream systems.",
     )
 }
 
-/// The schema of a message's headers.
+/// Returns the schema of a message's headers.
 pub(super) fn headers(headers: impl IntoIterator<Item = Header>) -> Value {
     let mut properties = Map::new();
     let mut required = Vec::new();
@@ -146,7 +146,7 @@ pub(super) fn exactly(text: &str) -> Value {
     json!({ "type": "string", "const": text })
 }
 
-/// The schema of an identifier or another text.
+/// Returns the inline schema of an identifier or other string type.
 pub(super) fn of<T: JsonSchema>() -> Value {
     Components::default().inline(schemars::schema_for!(T))
 }
@@ -155,8 +155,7 @@ pub(super) fn description(schema: &Schema) -> Option<&str> {
     schema.get("description").and_then(Value::as_str)
 }
 
-/// Moves each reference that has other members beside it into `allOf`, because `AsyncAPI` would
-/// ignore those members.
+/// Wraps each reference that has sibling fields in `allOf`, because `AsyncAPI` would otherwise ignore those fields.
 pub(super) fn free_references(value: &mut Value) {
     match value {
         Value::Object(members) => {

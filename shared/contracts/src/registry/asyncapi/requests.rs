@@ -1,4 +1,4 @@
-//! Operations: a request to the principal's own subject, and the answer to its inbox.
+//! Operations. A principal sends a request to its own subject and receives the response in its inbox.
 
 use std::collections::BTreeSet;
 
@@ -16,18 +16,17 @@ use crate::{
 
 pub(super) const TAG: (&str, &str) = (
     "operation",
-    "Commands and queries: the same handlers, limits and answers as over HTTP. The subject says who \
-     asks, and the broker lets nobody else publish there.",
+    "Commands and queries, with the same handlers, limits and responses as over HTTP. The subject \
+     identifies the caller, and the broker prevents anyone else from publishing to it.",
 );
 
-/// The channel of the answers.
+/// The name of the response channel.
 const ANSWERS: &str = "answer";
 
-/// The message that every refused operation is answered with.
+/// The name of the error response message, which all operations share.
 const REFUSAL: &str = "refusal";
 
-const INBOX: &str = "The inbox of the asker, below `_INBOX.`, in the broker account that it has for \
-    itself: an answer goes nowhere else.";
+const INBOX: &str = "The caller's inbox, under `_INBOX.` in the caller's own broker account. Responses are never sent anywhere else.";
 
 pub(super) fn add(parts: &mut Parts) {
     let problem = parts.schemas.add("Problem", schemars::schema_for!(Problem));
@@ -35,8 +34,8 @@ pub(super) fn add(parts: &mut Parts) {
         REFUSAL,
         json!({
             "name": REFUSAL,
-            "title": "A problem of RFC 9457",
-            "description": "What was asked was not carried out. `code` is stable and says why.",
+            "title": "RFC 9457 problem details",
+            "description": "The request failed. `code` is a stable identifier of the reason.",
             "contentType": MEDIA_TYPE,
             "headers": headers(refusal_headers()),
             "payload": problem,
@@ -50,7 +49,7 @@ pub(super) fn add(parts: &mut Parts) {
     parts.channel(ANSWERS, None, INBOX, answers);
 }
 
-/// The name of an operation's channel, such as `operation.intent.submit`.
+/// Returns the name of an operation's channel, such as `operation.intent.submit`.
 fn named(operation: OperationName) -> String {
     format!("operation.{}", operation.short())
 }
@@ -87,7 +86,7 @@ fn one(parts: &mut Parts, operation: OperationName) {
         &answer,
         json!({
             "name": answer,
-            "title": format!("What {} answers", entry.key),
+            "title": format!("Response to {}", entry.key),
             "contentType": JSON,
             "headers": headers(answer_headers(operation)),
             "payload": output,
@@ -121,7 +120,7 @@ fn one(parts: &mut Parts, operation: OperationName) {
     );
 }
 
-/// The errors of an operation over NATS, where no method can be refused.
+/// Returns the errors that an operation can return over NATS, where `METHOD_NOT_ALLOWED` does not apply.
 fn errors(operation: OperationName) -> BTreeSet<Code> {
     let errors = operation.entry().all_errors();
     errors
@@ -134,7 +133,7 @@ fn request_headers(operation: OperationName) -> Vec<Header> {
         sometimes(
             "Content-Type",
             exactly(JSON),
-            "What is sent is JSON in any case.",
+            "The media type of the request, which is always JSON.",
         ),
         traceparent(),
         tracestate(),
@@ -143,7 +142,7 @@ fn request_headers(operation: OperationName) -> Vec<Header> {
         headers.push(sometimes(
             "Idempotency-Key",
             json!({ "type": "string", "minLength": 1, "maxLength": 255, "pattern": "^[ -~]+$" }),
-            "A request that is sent again under the same key is carried out once.",
+            "Requests that are repeated with the same key are applied only once.",
         ));
     }
     headers
@@ -154,10 +153,10 @@ fn answer_headers(operation: OperationName) -> Vec<Header> {
     let (statuses, what): (&[&str], _) = if is_submit {
         (
             &["200", "201"],
-            "As over HTTP: 201 for an execution of its own, 200 where it was submitted before.",
+            "The HTTP status code: 201 if an execution was created, or 200 if the intent was already submitted.",
         )
     } else {
-        (&["200"], "As over HTTP: it was done.")
+        (&["200"], "The HTTP status code, which indicates success.")
     };
     let mut headers = vec![
         always(
@@ -165,17 +164,25 @@ fn answer_headers(operation: OperationName) -> Vec<Header> {
             json!({ "type": "string", "enum": statuses }),
             what,
         ),
-        always("content-type", exactly(JSON), "Of the answer."),
+        always(
+            "content-type",
+            exactly(JSON),
+            "The media type of the response.",
+        ),
     ];
     if is_submit {
         headers.push(always(
             "location",
             text(),
-            "The path of the execution over HTTP.",
+            "The HTTP path of the execution.",
         ));
     }
     if operation.entry().kind == Kind::Query {
-        headers.push(always("etag", text(), "Of exactly these bytes."));
+        headers.push(always(
+            "etag",
+            text(),
+            "The entity tag of this exact response body.",
+        ));
     }
     headers
 }
@@ -188,18 +195,26 @@ fn refusal_headers() -> Vec<Header> {
         .collect();
     let status = json!({ "type": "string", "enum": statuses });
     vec![
-        always("Cp-Status", status.clone(), "As over HTTP."),
-        always("content-type", exactly(MEDIA_TYPE), "Of the problem."),
+        always("Cp-Status", status.clone(), "The HTTP status code."),
+        always(
+            "content-type",
+            exactly(MEDIA_TYPE),
+            "The media type of the error response.",
+        ),
         always(
             "Nats-Service-Error",
             text(),
-            "The code and the title, in one line.",
+            "The error code and title, on one line.",
         ),
-        always("Nats-Service-Error-Code", status, "The status once more."),
+        always(
+            "Nats-Service-Error-Code",
+            status,
+            "The HTTP status code, identical to `Cp-Status`.",
+        ),
         sometimes(
             "retry-after",
             json!({ "type": "string", "pattern": "^[0-9]+$" }),
-            "In how many seconds to ask again.",
+            "The number of seconds to wait before retrying.",
         ),
     ]
 }

@@ -1,4 +1,4 @@
-//! Calls of skills: the executor asks, a worker answers.
+//! Skill calls. The executor sends a request and a worker replies.
 
 use serde_json::{Map, Value, json};
 
@@ -16,21 +16,20 @@ use crate::{
 
 pub(super) const TAG: (&str, &str) = (
     "skill",
-    "Calls of skills. A worker in any language answers each with one of four messages. A key that \
-     comes again is the same effect: it is answered from memory with an earlier success, never with \
-     an earlier failure.",
+    "Skill calls. A worker, written in any language, replies to each call with one of four messages. A \
+     repeated idempotency key refers to the same effect: the worker replies with the cached result of an \
+     earlier success, but never with an earlier failure.",
 );
 
 const NAME: &str = "skill.call";
 const ANSWERS: &str = "skill.answer";
 
-const WHAT: &str = "One attempt of a step, for whoever serves the entry point `nats:<name>` of the \
-    workspace; workers of one queue group share the calls.";
+const WHAT: &str = "One attempt of a step, sent to the workers for the entry point `nats:<name>` in the workspace. Calls are \
+ load-balanced across the workers in a queue group.";
 
-const INBOX: &str = "The inbox of the executor, below `_INBOX_executor.`: a worker takes no call that \
-    wants its answer elsewhere.";
+const INBOX: &str = "The executor's inbox, under `_INBOX_executor.`. Workers do not accept calls with any other reply subject.";
 
-/// The queue group of the worker kit.
+/// The queue group that the worker kit uses.
 const QUEUE: &str = "worker";
 
 struct Answer {
@@ -46,30 +45,30 @@ static ANSWERED: [Answer; 4] = [
         name: "skill.answer.output",
         component: "SkillOutput",
         member: "output",
-        what: "The effect is done. Its output is what the action declares.",
+        what: "The action succeeded. The output matches the action's output schema.",
         schema: || json!({}),
     },
     Answer {
         name: "skill.answer.error",
         component: "SkillError",
         member: "error",
-        what: "The effect did not happen.",
+        what: "The action failed and did not take effect.",
         schema: error,
     },
     Answer {
         name: "skill.answer.inProgress",
         component: "SkillInProgress",
         member: "inProgress",
-        what: "Another call under this key is still being worked on: it is asked again, which is \
-            no try.",
+        what: "Another call with this idempotency key is still in progress. The executor calls again later, which \
+         does not count against the retry limit.",
         schema: || json!({ "const": true }),
     },
     Answer {
         name: "skill.answer.accepted",
         component: "SkillAccepted",
         member: "accepted",
-        what: "It will be reported by `controlPlane.execution.step.report`, with the token of the \
-            call.",
+        what: "The step will complete asynchronously. Report the result with `controlPlane.execution.step.report` \
+         and the call's completion token.",
         schema: accepted,
     },
 ];
@@ -80,7 +79,7 @@ pub(super) fn add(parts: &mut Parts) {
         NAME,
         json!({
             "name": NAME,
-            "title": "A call of a skill",
+            "title": "Skill call",
             "description": WHAT,
             "contentType": JSON,
             "headers": headers(call_headers()),
@@ -93,7 +92,7 @@ pub(super) fn add(parts: &mut Parts) {
             answer.name,
             json!({
                 "name": answer.name,
-                "title": format!("The answer `{}`", answer.member),
+                "title": format!("`{}` reply", answer.member),
                 "description": answer.what,
                 "contentType": JSON,
                 "payload": reference(answer.component),
@@ -115,7 +114,7 @@ pub(super) fn add(parts: &mut Parts) {
                 "channel": parts::reference(&["channels", ANSWERS]),
                 "messages": messages_of(ANSWERS, &answers),
             },
-            "summary": "A call of a skill",
+            "summary": "Skill call",
             "description": WHAT,
             "security": security("worker"),
             "tags": tagged(TAG),
@@ -125,7 +124,7 @@ pub(super) fn add(parts: &mut Parts) {
 }
 
 impl Answer {
-    /// The schema of an object with this member and its optional fields.
+    /// Returns the schema of the reply: an object with its required field and any optional fields.
     fn payload(&self) -> Value {
         let mut properties = Map::from_iter([(self.member.to_owned(), (self.schema)())]);
         if matches!(self.member, "output" | "error") {
@@ -137,11 +136,12 @@ impl Answer {
         if self.member == "error" {
             let milliseconds = |description| json!({ "description": description, "type": "integer", "minimum": 0 });
             let unavailable = json!({
-                "description": "The call did not reach the tool. The step waits and is called again, without using up a try.",
+                "description": "The call did not reach the tool. The step waits and is called again, which does not count \
+                 against the retry limit.",
                 "type": "object",
                 "properties": {
-                    "retryAfterMs": milliseconds("The shortest pause before the next call."),
-                    "waitMs": milliseconds("The longest wait, up to 15 minutes. The default is the step's timeout."),
+                    "retryAfterMs": milliseconds("The minimum delay before the next call, in milliseconds."),
+                    "waitMs": milliseconds("The maximum time to wait, in milliseconds, up to 15 minutes. Defaults to the step's timeout."),
                 },
             });
             properties.insert("unavailable".to_owned(), unavailable);
@@ -177,13 +177,13 @@ fn call() -> Value {
         "executionId": of::<ExecutionId>(),
         "runId": of::<RunId>(),
         "stepId": of::<StepId>(),
-        "skill": said(of::<SkillKey>(), "The key of the skill."),
-        "version": said(of::<SkillVersion>(), "Of the skill."),
+        "skill": said(of::<SkillKey>(), "The skill key."),
+        "version": said(of::<SkillVersion>(), "The skill version."),
         "action": of::<ActionName>(),
-        "attempt": said(attempt, "Counts from 1, on across runs."),
-        "idempotencyKey": said(of::<Digest>(), "The same for every attempt of one effect."),
-        "deadline": said(of::<Timestamp>(), "When the caller stops waiting."),
-        "inputs": { "description": "As the action declares them." },
+        "attempt": said(attempt, "The attempt number. It starts at 1 and continues across runs."),
+        "idempotencyKey": said(of::<Digest>(), "The idempotency key, which is the same for every attempt of one effect."),
+        "deadline": said(of::<Timestamp>(), "The time at which the executor stops waiting for a reply."),
+        "inputs": { "description": "The inputs, which match the action's input schema." },
     });
     let required: Vec<&String> = properties
         .as_object()
@@ -201,14 +201,30 @@ fn call() -> Value {
 fn call_headers() -> Vec<Header> {
     let count = json!({ "type": "string", "pattern": "^[1-9][0-9]*$" });
     vec![
-        always("Idempotency-Key", of::<Digest>(), "As in the call."),
-        always("Cp-Attempt", count, "As in the call."),
-        always("Cp-Execution", of::<ExecutionId>(), "As in the call."),
-        always("Cp-Step", of::<StepId>(), "As in the call."),
+        always(
+            "Idempotency-Key",
+            of::<Digest>(),
+            "The same value as `idempotencyKey` in the payload.",
+        ),
+        always(
+            "Cp-Attempt",
+            count,
+            "The same value as `attempt` in the payload.",
+        ),
+        always(
+            "Cp-Execution",
+            of::<ExecutionId>(),
+            "The same value as `executionId` in the payload.",
+        ),
+        always(
+            "Cp-Step",
+            of::<StepId>(),
+            "The same value as `stepId` in the payload.",
+        ),
         always(
             "Cp-Token",
             of::<Digest>(),
-            "The completion token: whoever holds it may report this step, and nothing else.",
+            "The completion token. It authorizes its holder only to report the result of this step.",
         ),
         sometimes(
             "Cp-Accepts",
@@ -231,21 +247,21 @@ fn error() -> Value {
         "type": "object",
         "properties": {
             "code": {
-                "description": "Stable, such as `CARD_DECLINED`. The first 64 characters are kept.",
+                "description": "A stable error code, such as `CARD_DECLINED`. Truncated to 64 characters.",
                 "type": "string",
             },
             "message": {
-                "description": "For people. The first 1000 characters are kept.",
+                "description": "A human-readable error message. Truncated to 1000 characters.",
                 "type": ["string", "null"],
             },
             "retryable": {
-                "description": "Whether the same call may succeed later.",
+                "description": "Whether a retry of the same call may succeed.",
                 "type": "boolean",
                 "default": false,
             },
             "mayHaveBeenDone": {
-                "description": "Whether the worker cannot tell if the effect happened. The call is \
-                    then repeated under the rules for calls without an answer.",
+                "description": "Whether the outcome is unknown, meaning that the action may have taken effect. The call is \
+                 then retried under the same rules as a call that received no reply.",
                 "type": "boolean",
                 "default": false,
             },
@@ -259,8 +275,7 @@ fn accepted() -> Value {
         "type": "object",
         "properties": {
             "expiresAfterMs": {
-                "description": "How long it may take, in milliseconds: a day where it is left out, \
-                    and thirty days at most.",
+                "description": "The time allowed for completion, in milliseconds. Defaults to one day. The maximum is 30 days.",
                 "type": ["integer", "null"],
                 "minimum": 0,
             },

@@ -11,13 +11,13 @@ use crate::registry::{
 
 pub(super) const TAG: &str = "intent";
 
-const WHAT: &str = "An intent as a `CloudEvent` whose type is `controlPlane.intent.submit` and whose \
-    data is the input of that operation: in structured mode, in binary mode with the attributes in \
-    headers, or several as a batch. `source` and `id` are its idempotency key: the same event again \
-    is the same execution. Where some events of a batch are refused, the others are taken all the \
-    same, and the findings say which were not.";
+const WHAT: &str = "Submits an intent as a `CloudEvent`. The event type is `controlPlane.intent.submit`, and the data is that \
+ operation's input. Send it in structured mode, in binary mode with the attributes in headers, or as part of \
+ a batch. `source` and `id` form the idempotency key, so resending an event returns the same execution. If \
+ some events in a batch are rejected, the others are still accepted, and the findings identify the rejected \
+ ones.";
 
-/// Adds a `POST` method beside other methods of the same path.
+/// Adds a `POST` method alongside the path's other methods.
 pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
     components.define("CloudEvent", structured());
     components.define("CloudEventBatchOutput", batch_output());
@@ -31,12 +31,12 @@ fn post() -> Value {
     let output = reference(&component(OPERATION, "Output"));
     let one = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
     let again = json!({
-        "description": "One event that was taken before, or a batch.",
+        "description": "The event was already accepted, or the request was a batch.",
         "content": { JSON: { "schema": { "anyOf": [output, reference("CloudEventBatchOutput")] } } },
     });
     let mut responses = Map::from_iter([
         ("200".to_owned(), again),
-        ("201".to_owned(), one("An execution of its own.")),
+        ("201".to_owned(), one("An execution was created.")),
     ]);
     responses.extend(refusals(errors()));
     let mut parameters = vec![traceparent(), tracestate()];
@@ -46,7 +46,7 @@ fn post() -> Value {
         let mut parameter = json!({
             "name": format!("ce-{name}"),
             "in": "header",
-            "description": format!("In binary mode, percent-encoded: {what}"),
+            "description": format!("Used in binary mode, percent-encoded: {what}"),
             "schema": schema,
         });
         if let (Some(shown), Some(members)) = (event.get(name), parameter.as_object_mut()) {
@@ -95,7 +95,7 @@ fn batch_output() -> Value {
         "required": ["source", "id"],
     });
     json!({
-        "description": "What became of each event, in the order of the batch.",
+        "description": "The result for each event, in batch order.",
         "type": "object",
         "properties": { "items": { "type": "array", "items": { "allOf": [own, output] } } },
         "required": ["items"],

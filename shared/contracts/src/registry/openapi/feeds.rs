@@ -8,12 +8,11 @@ use crate::registry::{FEED_ERRORS, Feed, FeedName, Parameter, Place, components:
 pub(super) const TAG: &str = "feed";
 
 /// General instructions for reading a feed.
-const READING: &str = "Each message is one `CloudEvent` in JSON, as `data`; its `id` is a position. \
-    The attribute `status` tells how the execution stands after the event; it may be missing \
-    while the read model is built. \
-    Comments come while nothing happens, on some feeds with an `id` that moves on. A feed that ends \
-    before its time, for a reader that is too slow among others, is opened again with \
-    `Last-Event-ID`: nothing is left out and nothing comes twice.";
+const READING: &str = "Each message contains one `CloudEvent` as JSON in `data`, and its `id` is a log position. The `status` \
+ attribute is the execution's status after the event; it may be missing while the read model is being built. \
+ SSE comments are sent while the feed is idle, on some feeds with an advancing `id`. If the feed closes \
+ early, for example because the client is too slow, reconnect with `Last-Event-ID`. No events are skipped or \
+ duplicated.";
 
 pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
     for feed in FeedName::ALL.map(FeedName::entry) {
@@ -29,12 +28,12 @@ fn described(feed: &Feed, components: &mut Components) -> Value {
         .map(|parameter| shown(parameter, components))
         .collect();
     let stream = json!({
-        "description": "What happens, as it happens.",
+        "description": "A stream of server-sent events.",
         "content": { "text/event-stream": { "schema": { "type": "string" } } },
     });
     let mut responses = Map::from_iter([("200".to_owned(), stream)]);
     if feed.ends {
-        let over = "The execution has ended, and all of it was read.";
+        let over = "The execution has finished, and all of its events have been read.";
         responses.insert("204".to_owned(), json!({ "description": over }));
     }
     responses.extend(refusals(FEED_ERRORS.iter().chain(feed.errors).copied()));

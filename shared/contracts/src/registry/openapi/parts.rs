@@ -1,4 +1,4 @@
-//! The building blocks of the document's sections.
+//! Building blocks shared by the document's sections.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::{
 
 pub(super) const JSON: &str = "application/json";
 
-/// Adds a `GET` method beside the other methods of the same path.
+/// Adds a `GET` method alongside the path's other methods.
 pub(super) fn add_get(paths: &mut Map<String, Value>, path: &str, described: Value) {
     let methods = paths
         .entry(path)
@@ -21,8 +21,7 @@ pub(super) fn add_get(paths: &mut Map<String, Value>, path: &str, described: Val
     }
 }
 
-/// Removes `null` from a schema. A parameter can be left out, but no text in a query string means
-/// `null`.
+/// Removes `null` from a schema. A parameter can be omitted, but a query string cannot express `null`.
 pub(super) fn not_null(schema: &mut Value) {
     if let Some(Value::Array(types)) = schema.get_mut("type") {
         types.retain(|it| it.as_str() != Some("null"));
@@ -32,7 +31,7 @@ pub(super) fn not_null(schema: &mut Value) {
     }
 }
 
-/// Describes the refusals: one response for each HTTP status of these codes.
+/// Describes the error responses, with one response for each HTTP status among these codes.
 pub(super) fn refusals(codes: impl Iterator<Item = Code>) -> Map<String, Value> {
     let mut by_status: BTreeMap<u16, BTreeSet<Code>> = BTreeMap::new();
     for code in codes {
@@ -58,7 +57,7 @@ pub(super) fn traceparent() -> Value {
     json!({
         "name": "traceparent",
         "in": "header",
-        "description": "W3C trace context: the events that follow belong to this trace.",
+        "description": "W3C trace context. Events caused by this request become part of this trace.",
         "schema": { "type": "string" },
     })
 }
@@ -67,7 +66,7 @@ pub(super) fn tracestate() -> Value {
     json!({
         "name": "tracestate",
         "in": "header",
-        "description": "W3C trace context: what the systems on the way say of the trace.",
+        "description": "W3C trace state: vendor-specific trace data added by upstream systems.",
         "schema": { "type": "string" },
     })
 }

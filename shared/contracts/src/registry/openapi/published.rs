@@ -1,4 +1,4 @@
-//! Paths that are served besides operations and feeds.
+//! Endpoints other than operations and feeds.
 
 use serde_json::{Map, Value, json};
 
@@ -11,13 +11,13 @@ struct Published {
     path: &'static str,
     key: &'static str,
     what: &'static str,
-    /// True if a credential is required.
+    /// Whether a credential is required.
     closed: bool,
-    /// The description of each answer, by status.
+    /// The description of each response, by status.
     answers: &'static [(u16, &'static str)],
 }
 
-/// Errors of paths that require a credential.
+/// Errors returned by endpoints that require a credential.
 const CLOSED_ERRORS: [Code; 3] = [
     Code::Unauthenticated,
     Code::MethodNotAllowed,
@@ -28,46 +28,46 @@ static PUBLISHED: [Published; 6] = [
     Published {
         path: "/openapi.json",
         key: "service.openapi",
-        what: "This document.",
+        what: "Returns this document.",
         closed: false,
         answers: &[(200, "`OpenAPI` 3.1.")],
     },
     Published {
         path: "/asyncapi.json",
         key: "service.asyncapi",
-        what: "What is said over NATS.",
+        what: "Returns the description of the NATS API.",
         closed: false,
         answers: &[(200, "`AsyncAPI` 3.0.")],
     },
     Published {
         path: "/v1/capabilities",
         key: "service.capabilities",
-        what: "Capabilities, operations and events of this build, with their versions.",
+        what: "Lists the capabilities, operations and events of this build, with their versions.",
         closed: false,
-        answers: &[(200, "What there is.")],
+        answers: &[(200, "The capabilities, operations and events.")],
     },
     Published {
         path: "/v1/me",
         key: "service.me",
-        what: "Who the credential says that one is: `id`, `type`, `workspace` and `grants`.",
+        what: "Returns the authenticated principal: its `id`, `type`, `workspace` and `grants`.",
         closed: true,
         answers: &[(200, "The principal.")],
     },
     Published {
         path: "/healthz",
         key: "service.health",
-        what: "Whether the process runs.",
+        what: "Checks that the process is running (liveness probe).",
         closed: false,
-        answers: &[(200, "It does.")],
+        answers: &[(200, "The process is running.")],
     },
     Published {
         path: "/readyz",
         key: "service.readiness",
-        what: "Whether the service can do its work.",
+        what: "Checks that the service is ready to do work (readiness probe).",
         closed: false,
         answers: &[
-            (200, "It can."),
-            (503, "It cannot, and `reasons` says why."),
+            (200, "The service is ready."),
+            (503, "The service is not ready. See `reasons` for details."),
         ],
     },
 ];

@@ -1,5 +1,5 @@
-//! The path where a browser signs in and out. The way to an identity provider and back is left out: browsers follow
-//! it by themselves, and programs have no use for it.
+//! The endpoint for browser sign-in and sign-out. The redirects to and from an identity provider are not
+//! documented, because browsers follow them automatically and other clients do not need them.
 
 use serde_json::{Map, Value, json};
 
@@ -15,7 +15,7 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
         "properties": {
             "methods": { "type": "array", "items": { "type": "string" } },
             "providers": { "type": "array", "items": { "type": "string" } },
-            "failure": { "type": "string", "description": "Why this browser's last sign-in at a provider failed." },
+            "failure": { "type": "string", "description": "The reason this browser's last sign-in with an identity provider failed." },
         },
         "required": ["methods"],
     });
@@ -27,8 +27,9 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
     });
     let mut sign_in = described(
         "service.session.begin",
-        "Gives a browser a cookie that counts as this token until the token ends. A request that changes \
-         something by it also needs `X-Control-Plane-Console: 1`, and has to come from the same origin.",
+        "Signs a browser in by setting a session cookie, which is equivalent to the token until the token \
+         expires. State-changing requests that use the cookie must also send `X-Control-Plane-Console: 1` \
+         and come from the same origin.",
         json!({ "204": { "description": "Signed in.", "headers": cookie() } }),
         &[
             Code::InvalidInput,
@@ -50,9 +51,9 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
         json!({
             "get": described(
                 "service.session.ways",
-                "The ways to sign in that the page offers.",
+                "Lists the sign-in methods that the console offers.",
                 json!({ "200": {
-                    "description": "Their names, `token` and `oidc`, and the identity providers of the latter.",
+                    "description": "The method names (`token` and `oidc`) and the identity providers for `oidc`.",
                     "content": { JSON: { "schema": ways } },
                 } }),
                 &[],
@@ -60,7 +61,7 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
             "post": sign_in,
             "delete": described(
                 "service.session.end",
-                "Takes the cookie back. The token stays good.",
+                "Signs a browser out by clearing the session cookie. The token remains valid.",
                 json!({ "204": { "description": "Signed out.", "headers": cookie() } }),
                 &[Code::ForgedRequest],
             ),
@@ -69,7 +70,7 @@ pub(super) fn add(paths: &mut Map<String, Value>) {
 }
 
 fn cookie() -> Value {
-    json!({ "Set-Cookie": { "description": "The session.", "schema": { "type": "string" } } })
+    json!({ "Set-Cookie": { "description": "The session cookie.", "schema": { "type": "string" } } })
 }
 
 fn described(key: &str, what: &str, answers: Value, errors: &[Code]) -> Value {
