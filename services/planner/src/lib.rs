@@ -1,7 +1,7 @@
-//! The planner: turns an intent, or an offered draft, into a compiled plan.
+//! The planner, which compiles an intent or an offered draft into a plan.
 //!
-//! The decisions are made in `domain::execution::planning`. This crate determines which messages
-//! wake the planner and which timers it arms.
+//! Decisions are made in `domain::execution::planning`. This crate determines which messages wake the planner and
+//! which timers it sets.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ use journal::{
 use tokio::time::Instant;
 
 /// Starts the planner.
-#[expect(clippy::unused_async, reason = "the signature that every service has")]
+#[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
     let specs = vec![
         ConsumerSpec::of(Service::Planner, Purpose::Drive),
@@ -49,8 +49,8 @@ impl Handle for Planner {
     }
 }
 
-/// The timers for the planner's own waits, and for the deadline of the intent, because the planner
-/// is the first to see it.
+/// Returns the timers for the planner's own waits and for the intent's deadline, which the planner is the first
+/// service to see.
 fn timers(wake: &Wake, state: &Execution) -> Vec<Timer> {
     let timer = |service, wait: waits::Wait| Timer {
         service,

@@ -1,4 +1,4 @@
-//! The planner as a process.
+//! The planner executable.
 
 use std::process::ExitCode;
 

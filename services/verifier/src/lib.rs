@@ -1,7 +1,7 @@
-//! The verifier: verdicts on plans and steps, and the answers to installations and activations.
+//! The verifier, which issues verdicts on plans and steps, and decides skill installations and policy activations.
 //!
-//! The decisions are made in `policy::verifier`, which replay uses too. This crate determines which
-//! messages wake the verifier, and reads and stores budgets (`budgets`).
+//! Decisions are made in `policy::verifier`, which replay also uses. This crate determines which messages wake the
+//! verifier, and reads and stores budgets (`budgets`).
 
 mod budgets;
 mod shared;
@@ -25,29 +25,30 @@ use tokio::time::Instant;
 
 use self::{budgets::Evaluator, shared::Shared};
 
-/// The version from which an execution is shared between its wake-ups, and the number of such executions that stay
-/// in memory. A list proposes each of its items, and loading the history for each would take quadratic time.
+/// The version from which an execution's state is cached between wake-ups, and the number of executions in that
+/// cache. A list step proposes each of its items separately, so reloading the history for each would take quadratic
+/// time.
 const SHARED_FROM_VERSION: u64 = 16;
 const EXECUTIONS_KEPT_MAX: usize = 2;
 
 /// Starts the verifier.
 pub async fn start(host: Arc<Host>, _config: Config) -> anyhow::Result<Work> {
     let judge = Judge::telling(|hash| {
-        tracing::error!(%hash, "the active policy bundle does not load: everything is denied");
+        tracing::error!(%hash, "failed to load the active policy bundle: denying everything");
     });
     start_with(host, Arc::new(judge)).await
 }
 
-/// Starts the verifier with a judge that may have loaded bundles already.
-#[expect(clippy::unused_async, reason = "the signature that every service has")]
+/// Starts the verifier with a `Judge` that may already have loaded bundles.
+#[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start_with(host: Arc<Host>, judge: Arc<Judge>) -> anyhow::Result<Work> {
     let specs = vec![
         ConsumerSpec::of(Service::Verifier, Purpose::Drive),
         ConsumerSpec::of(Service::Verifier, Purpose::Asked),
         ConsumerSpec::of(Service::Verifier, Purpose::Steps),
         ConsumerSpec::of(Service::Verifier, Purpose::Control),
-        // The verifier arms no timers for its own decisions. Messages that only a newer binary can
-        // judge are put off and come back as timers.
+        // The verifier sets no timers for its own decisions. Messages that only a newer binary can evaluate are
+        // postponed and redelivered as timers.
         ConsumerSpec::timers(Service::Verifier),
     ];
     anyhow::ensure!(
@@ -108,7 +109,10 @@ impl Handle for Verifier {
             | AggregateKind::Hold
             | AggregateKind::Schedule => Err(Trouble::Poison {
                 code: "POISON_MESSAGE",
-                cause: format!("`{}` does not wake the verifier", wake.aggregate),
+                cause: format!(
+                    "the verifier does not handle messages for `{}`",
+                    wake.aggregate
+                ),
             }),
         }
     }

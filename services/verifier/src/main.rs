@@ -1,4 +1,4 @@
-//! The verifier as a process.
+//! The verifier executable.
 
 use std::process::ExitCode;
 

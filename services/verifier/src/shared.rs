@@ -1,4 +1,5 @@
-//! Aggregates that concurrent wake-ups share, so that they neither load them again nor conflict with each other.
+//! A cache of aggregates shared by concurrent wake-ups, which avoids reloading them and prevents conflicts between
+//! the wake-ups.
 
 use std::{
     collections::BTreeMap,
@@ -10,7 +11,7 @@ use host::{aggregate::Aggregate, process::Host, tracked::Tracked};
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
 pub struct Shared<A> {
-    /// The number of aggregates that are kept while nobody uses them.
+    /// The number of idle aggregates to keep.
     idle_max: usize,
     entries: Mutex<Entries<A>>,
 }
@@ -18,7 +19,7 @@ pub struct Shared<A> {
 type Lockable<A> = Arc<AsyncMutex<Tracked<A>>>;
 
 struct Entries<A> {
-    /// Each aggregate with the number of its last use.
+    /// Each aggregate with the sequence number of its last use.
     by_id: BTreeMap<AggregateId, (u64, Lockable<A>)>,
     uses: u64,
 }
@@ -34,7 +35,7 @@ impl<A: Aggregate> Shared<A> {
         }
     }
 
-    /// Waits until no other task uses the aggregate, and returns what this process knows of it.
+    /// Waits for exclusive access to the aggregate, and returns this process's cached state for it.
     pub async fn lock(&self, host: &Host, id: &AggregateId) -> OwnedMutexGuard<Tracked<A>> {
         self.entry(host, id).lock_owned().await
     }

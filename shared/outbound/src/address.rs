@@ -1,6 +1,6 @@
-//! The guard against private addresses. A client connects to one only if the operator's configuration allows
-//! it: a name can resolve to a different address at any time, and services in a private network often trust
-//! every caller.
+//! The guard against connections to private addresses (SSRF protection). A client connects to one only if the
+//! operator's configuration allows it, because a name can resolve to a different address at any time and services
+//! in a private network often trust every caller.
 
 use std::{
     error::Error,
@@ -11,7 +11,7 @@ use std::{
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
-/// Returns true for addresses that anybody on the internet can reach.
+/// Returns true for addresses that are routable on the public internet.
 pub fn is_public(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => is_public_v4(address),
@@ -21,8 +21,7 @@ pub fn is_public(address: IpAddr) -> bool {
 
 fn is_public_v4(address: Ipv4Addr) -> bool {
     let [a, b, c, _] = address.octets();
-    // This network and everything that is reserved, shared addresses of providers, protocol assignments, and
-    // benchmarks.
+    // "This network" and reserved ranges, carrier-grade NAT, IETF protocol assignments, and benchmarking.
     let is_special = matches!(
         (a, b, c),
         (0 | 240.., _, _) | (100, 64..=127, _) | (192, 0, 0) | (198, 18..=19, _)
@@ -36,7 +35,7 @@ fn is_public_v4(address: Ipv4Addr) -> bool {
 }
 
 fn is_public_v6(address: Ipv6Addr) -> bool {
-    // Addresses that stand for one of version 4: mapped, translated (64:ff9b::/96), and 6to4.
+    // Addresses that embed an IPv4 address: IPv4-mapped, NAT64 (64:ff9b::/96) and 6to4.
     let [first, second, third, .., seventh, eighth] = address.segments();
     let of = |high: u16, low: u16| Ipv4Addr::from((u32::from(high) << 16) | u32::from(low));
     if let Some(mapped) = address.to_ipv4_mapped() {
@@ -45,15 +44,15 @@ fn is_public_v6(address: Ipv6Addr) -> bool {
     match (first, second) {
         (0x64, 0xff9b) => is_public_v4(of(seventh, eighth)),
         (0x2002, _) => is_public_v4(of(second, third)),
-        // Tunnels, identifiers and documentation.
+        // Tunneling, identifier and documentation ranges.
         (0x2001, 0..=0x01ff | 0x0db8) => false,
-        // Only this eighth of all addresses is given out.
+        // Only this eighth of the address space is allocated for global unicast.
         (0x2000..=0x3fff, _) => true,
         _ => false,
     }
 }
 
-/// Resolves a host. Unless `private` is set, it fails with [`Private`] if any address is private.
+/// Resolves a host. Unless `private` is set, fails with [`Private`] if any address is private.
 pub async fn lookup(host: &str, port: u16, private: bool) -> io::Result<Vec<SocketAddr>> {
     let found: Vec<_> = tokio::net::lookup_host((unbracketed(host), port))
         .await?
@@ -64,7 +63,7 @@ pub async fn lookup(host: &str, port: u16, private: bool) -> io::Result<Vec<Sock
     Err(io::Error::new(io::ErrorKind::PermissionDenied, Private))
 }
 
-/// Returns true if the host is a private IP address. Such a host never reaches a resolver.
+/// Returns true if the host is a literal private IP address. Such a host is never passed to a resolver.
 pub fn is_private_literal(host: &str) -> bool {
     literal(host).is_some_and(|address| !is_public(address))
 }
@@ -77,13 +76,13 @@ fn unbracketed(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
-/// The guard rejected an address.
+/// The error for an address that the guard rejected.
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-#[error("its address is that of a private network: set `private` where that is meant")]
+#[error("the address is in a private network: set `private` to allow it")]
 pub struct Private;
 
 impl Private {
-    /// Returns true if the guard is the cause of the error.
+    /// Returns true if the guard caused the error.
     pub fn caused(error: &(dyn Error + 'static)) -> bool {
         successors(Some(error), |&error| error.source()).any(|error| {
             let inner = error.downcast_ref().and_then(io::Error::get_ref);

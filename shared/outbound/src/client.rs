@@ -1,4 +1,4 @@
-//! The construction of an HTTP client.
+//! Builds HTTP clients.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -12,11 +12,10 @@ use crate::{
 
 const USER_AGENT: &str = concat!("control-plane/", env!("CARGO_PKG_VERSION"));
 
-/// The time limit for name resolution, the proxy and the TLS handshake together.
+/// The combined timeout for name resolution, the proxy connection and the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The settings of a client. The default takes the proxies from the environment and rejects private
-/// addresses.
+/// Client settings. By default, proxies are read from the environment and private addresses are rejected.
 #[derive(Clone)]
 pub struct Options {
     /// Whether the server may have a private address.
@@ -55,7 +54,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The options for a server that may have any address.
+    /// Returns options that allow any address, including private ones.
     pub fn unguarded(tls: Tls) -> Self {
         Self {
             private: true,
@@ -69,8 +68,8 @@ impl Options {
         self.builder(url)?.build().map_err(SetupError::Client)
     }
 
-    /// Prepares a client for the server at `url`. It follows no redirects and has no request timeout.
-    /// Unless `private` is set, use it only for the origin of `url`.
+    /// Returns a client builder for the server at `url`. The client does not follow redirects and has no request
+    /// timeout. Unless `private` is set, use it only for the origin of `url`.
     pub fn builder(&self, url: &Url) -> Result<ClientBuilder, SetupError> {
         // This fails if a provider is already installed, which is harmless.
         let _ = rustls::crypto::ring::default_provider().install_default();

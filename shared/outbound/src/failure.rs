@@ -1,4 +1,4 @@
-//! Why a request failed, and when to retry it.
+//! Describes request failures and parses retry delays.
 
 use std::{error::Error, iter::successors, time::Duration};
 
@@ -67,15 +67,15 @@ pub fn cause(error: &(dyn Error + 'static)) -> String {
     explained(text)
 }
 
-/// Describes only the innermost error, without host names or addresses. Use it for readers who must not
-/// learn where a request went.
+/// Describes only the innermost error, without host names or addresses. Use it for readers who must not learn the
+/// request's destination.
 pub fn root_cause(error: &(dyn Error + 'static)) -> String {
     let chain: Vec<_> = successors(Some(error), |&error| error.source()).collect();
     let root = chain.last().map(ToString::to_string).unwrap_or_default();
-    // Errors about a certificate's names quote them.
+    // Certificate name errors quote the host names.
     let root = root.split(" \"").next().unwrap_or_default();
     let is_proxied = chain.iter().any(|error| error.is::<ProxyError>());
-    let prefix = if is_proxied { "with a proxy: " } else { "" };
+    let prefix = if is_proxied { "via a proxy: " } else { "" };
     explained(format!("{prefix}{root}"))
 }
 
@@ -86,7 +86,7 @@ fn explained(text: String) -> String {
     }
 }
 
-/// The delay that a response requests in `Retry-After`. A date is compared with the response's `Date`
+/// Returns the delay that a response requests in `Retry-After`. A date is compared with the response's `Date`
 /// header, so the result does not depend on the local clock.
 pub fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let header = |name| Some(headers.get(name)?.to_str().ok()?.trim());

@@ -1,5 +1,5 @@
-//! Outbound HTTP. Every client in the product is built here, so all of them handle proxies, certificates,
-//! private addresses and errors in the same way.
+//! Outbound HTTP. Every client in the product is built here, so all of them handle proxies, certificates, private
+//! addresses and errors in the same way.
 //!
 //! * [`Options`]: builds a client; [`Tls`]: its certificates; [`proxy`]: the proxy variables
 //! * [`address`]: the guard against private addresses
@@ -7,8 +7,8 @@
 //! * [`secret`]: secrets in files and variables; [`Secrets`]: masks them in responses
 //! * [`oauth`]: access tokens
 //!
-//! Deliberately absent: redirects, which could lead anywhere, and retries, which only the caller can
-//! know to be safe.
+//! By design, clients do not follow redirects, which could lead anywhere, and do not retry, because only the caller
+//! knows whether a retry is safe.
 
 pub mod address;
 mod client;

@@ -22,8 +22,8 @@ const MASK: &str = "[REDACTED]";
 /// results and reveal the value.
 const SECRET_BYTES_MIN: usize = 6;
 
-/// The number of secrets that are remembered. The least recently used one is dropped first, which is a
-/// token that was replaced long ago.
+/// The maximum number of secrets tracked. The least recently used is evicted first, which is typically a token that
+/// was replaced long ago.
 const SECRETS_MAX: usize = 64;
 
 /// The punctuation that common URL encoders leave unescaped: none, RFC 3986, Python's `quote`, HTML forms
@@ -57,7 +57,7 @@ impl Secrets {
         Ok(format!("{prefix}{value}"))
     }
 
-    /// Registers a secret. Of a value such as `Bearer abc`, only the token is secret.
+    /// Registers a secret. For a value such as `Bearer abc`, only the token is registered.
     pub fn register(&self, secret: &str) {
         let secret = secret.trim();
         let is_scheme = |word: &str| {
@@ -80,7 +80,7 @@ impl Secrets {
         registry.secrets.push_back(secret.to_owned());
     }
 
-    /// Replaces each secret, also in its URL, JSON and base64 encodings. Call it before truncating a string.
+    /// Masks each secret, including its URL, JSON and base64 encodings. Call it before truncating a string.
     pub fn mask(&self, text: &str) -> String {
         String::from_utf8_lossy(&self.mask_bytes(text.as_bytes())).into_owned()
     }
@@ -120,7 +120,7 @@ impl Searcher {
         let Some(automaton) = &self.0 else {
             return Some(MASK.into());
         };
-        // Matches arrive in order of their ends. Overlapping ones are merged, so no fragment remains.
+        // Matches are ordered by end position. Overlapping matches are merged, so that no fragment remains.
         let mut ranges: Vec<(usize, usize)> = Vec::new();
         for found in automaton.find_overlapping_iter(bytes) {
             let mut start = found.start();
@@ -177,11 +177,11 @@ impl Searcher {
     }
 }
 
-/// The forms in which a server may echo a secret.
+/// Returns the forms in which a server may echo a secret.
 fn encodings(secret: &str) -> Vec<String> {
     let mut plain = vec![secret.to_owned(), STANDARD.encode(secret)];
-    // Inside a longer base64 string, the encoding depends on the offset. The characters at both ends
-    // also encode bits of the neighbouring bytes, so they are not part of the pattern.
+    // Inside a longer base64 string, the encoding depends on the offset. The characters at both ends also encode
+    // bits of the neighboring bytes, so they are not part of the pattern.
     for offset in 0..3_usize {
         let shifted = [&vec![0; offset], secret.as_bytes()].concat();
         let own = (offset * 8).div_ceil(6)..shifted.len() * 8 / 6;

@@ -1,6 +1,6 @@
-//! OAuth 2.0 access tokens, from the client credentials grant or a refresh token (RFC 6749).
+//! OAuth 2.0 access tokens, obtained with the client credentials grant or a refresh token (RFC 6749).
 //!
-//! Deliberately absent: interactive authorization. The operator obtains the first refresh token.
+//! Interactive authorization is not supported. The operator must obtain the first refresh token.
 
 mod endpoint;
 mod refresh;
@@ -26,7 +26,7 @@ use crate::{
 /// A token is renewed this long before it expires, or after half of its lifetime if that is later.
 const RENEWAL_MARGIN: Duration = Duration::from_mins(1);
 
-/// The delay before the next token request, after one failed while the cached token was still valid.
+/// The delay before retrying a failed token renewal while the cached token is still valid.
 const RENEWAL_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// An OAuth client. It uses the client credentials grant unless `refreshTokenFile` is set.
@@ -35,10 +35,11 @@ const RENEWAL_RETRY_DELAY: Duration = Duration::from_secs(5);
 pub struct OAuth {
     pub token_url: String,
     pub client_id: Setting,
-    /// Omit it for a public client.
+    /// The client secret. Omit it for a public client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_secret: Option<Setting>,
-    /// A file with the refresh token. If the server rotates the token, the new one is written to this file.
+    /// A file that contains the refresh token. If the server rotates the token, the new one is written to this
+    /// file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refresh_token_file: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -58,7 +59,7 @@ pub struct TokenError {
     pub is_transient: bool,
 }
 
-/// A cache for one client's access token. Clones share it, and send one token request at a time.
+/// A cache for one client's access token. Clones share the cache and send one token request at a time.
 #[derive(Clone)]
 pub struct Tokens {
     host: String,
@@ -110,7 +111,7 @@ impl Tokens {
         })
     }
 
-    /// Returns a valid access token, and requests one with `client` if necessary. It is cancel-safe.
+    /// Returns a valid access token, requesting one with `client` if necessary. Cancel-safe.
     pub async fn access_token(&self, client: &Client) -> Result<String, TokenError> {
         let requests = {
             let cache = self.cache();
@@ -127,8 +128,8 @@ impl Tokens {
                 return result.clone();
             }
         }
-        // The request outlives a cancelled caller, because the response may contain the only copy of a
-        // rotated refresh token.
+        // The request outlives a canceled caller, because the response may contain the only copy of a rotated
+        // refresh token.
         let (this, client) = (self.clone(), client.clone());
         let request = tokio::spawn(async move {
             let started = Instant::now();

@@ -18,7 +18,7 @@ use crate::{
     address::{self, Private},
 };
 
-/// The values of the proxy variables. It is not `Debug`, because a proxy URL may contain a password.
+/// The values of the proxy variables. It does not implement `Debug`, because a proxy URL may contain a password.
 #[derive(Clone, Default)]
 pub struct Proxies {
     pub https: Option<String>,
@@ -47,8 +47,8 @@ impl Proxies {
         }
     }
 
-    /// The proxy for a URL. Loopback addresses never use one, because they would refer to the proxy's
-    /// own machine.
+    /// Returns the proxy for a URL. Loopback addresses never use one, because they would refer to the proxy's own
+    /// machine.
     pub fn for_url(&self, url: &Url) -> Result<Option<Url>, SetupError> {
         let (variable, value) = match url.scheme() {
             "https" => ("HTTPS_PROXY", &self.https),

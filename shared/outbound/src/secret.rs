@@ -63,7 +63,7 @@ impl Setting {
         }
     }
 
-    /// The prefix and the current value.
+    /// Returns the prefix and the current value.
     #[expect(
         clippy::disallowed_methods,
         reason = "the configuration specifies the variable"
@@ -89,7 +89,7 @@ pub fn read(file: &Path) -> Result<String, SecretError> {
     })?;
     let text = text.trim_start_matches(BYTE_ORDER_MARK);
     match text.trim_end_matches(['\r', '\n']) {
-        // A file is empty for a moment while it is rewritten.
+        // A file can be empty briefly while it is being rewritten.
         "" => Err(SecretError::Empty(file.to_owned())),
         secret => Ok(secret.to_owned()),
     }

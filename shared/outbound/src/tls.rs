@@ -1,4 +1,4 @@
-//! The certificates of a client.
+//! TLS certificates for a client.
 
 use std::{
     fs,
@@ -32,7 +32,7 @@ impl Tls {
         *self == Self::default()
     }
 
-    /// The configured files.
+    /// Returns the configured files.
     pub fn paths(&self) -> Vec<PathBuf> {
         let paths = [&self.ca_file, &self.certificate_file, &self.key_file];
         paths.into_iter().flatten().cloned().collect()
@@ -50,14 +50,14 @@ impl Tls {
         }
     }
 
-    /// The content of `caFile`, checked to contain a certificate.
+    /// Returns the content of `caFile`, after checking that it contains a certificate.
     pub fn authorities_pem(&self) -> Result<Option<Vec<u8>>, SetupError> {
         let path = self.ca_file.as_deref();
         let read = |path| certificates(path, "a certificate authority");
         path.map(read).transpose()
     }
 
-    /// The client certificate chain and its private key.
+    /// Returns the client certificate chain and its private key.
     pub fn identity_pem(&self) -> Result<Option<Vec<u8>>, SetupError> {
         const KEY: &str = "a private key";
         let Some(certificate) = &self.certificate_file else {

@@ -1,4 +1,4 @@
-//! A memory of given answers by idempotency key, so that a repeated call does not repeat its effect.
+//! A cache of replies by idempotency key, so that a repeated call does not repeat its effect.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -6,18 +6,19 @@ use bytes::Bytes;
 
 use crate::{chunks::INLINE_BYTES_MAX, serve::Limits};
 
-/// Replaces a large answer that is no longer kept. The key stays known, so the effect is not repeated.
+/// Replaces a large reply that has been evicted. The key stays cached, so the effect is not repeated.
 const EXPIRED: &str = r#"{"error":{"code":"RESULT_EXPIRED","message":"the call succeeded earlier, but its result was too large to keep","retryable":false,"mayHaveBeenDone":true}}"#;
 
-/// The known calls by idempotency key. The oldest answers are forgotten first, a call in progress never.
+/// The known calls by idempotency key. The oldest replies are evicted first, and in-progress calls are never
+/// evicted.
 #[derive(Debug)]
 pub(crate) struct Answers {
     known: HashMap<String, KeyState>,
-    /// The keys of the answers, oldest first.
+    /// The keys of the cached replies, oldest first.
     oldest: VecDeque<String>,
     bytes: usize,
-    /// The keys of the large answers, oldest first. They have their own budget, so that a few of them do
-    /// not displace all other keys.
+    /// The keys of the large replies, oldest first. They have a separate size limit, so that a few of them cannot
+    /// evict all other keys.
     large: VecDeque<String>,
     large_bytes: usize,
     count_max: usize,
@@ -51,7 +52,7 @@ impl Answers {
         }
     }
 
-    /// Records a call. After [`Next::Act`], the caller must report the end with [`Self::succeeded`] or
+    /// Records a call. After [`Next::Act`], the caller must report the outcome with [`Self::succeeded`] or
     /// [`Self::forget`].
     pub(crate) fn begin(&mut self, key: &str) -> Next {
         self.known(key).unwrap_or_else(|| {
@@ -60,7 +61,7 @@ impl Answers {
         })
     }
 
-    /// The next action for a repeated call, or `None` if the key is new.
+    /// Returns the next action for a repeated call, or `None` if the key is new.
     pub(crate) fn known(&self, key: &str) -> Option<Next> {
         Some(match self.known.get(key)? {
             KeyState::Answered(answer) => Next::Repeat(answer.clone()),
@@ -68,7 +69,7 @@ impl Answers {
         })
     }
 
-    /// Records a success: every repeat gets the same answer.
+    /// Records a success, so that every repeated call gets the same reply.
     pub(crate) fn succeeded(&mut self, key: String, answer: Bytes) {
         if answer.len() <= INLINE_BYTES_MAX {
             return self.keep(key, answer);
@@ -100,7 +101,7 @@ impl Answers {
         }
     }
 
-    /// Forgets a call that failed or whose effect is unknown, so that a repeat is acted on.
+    /// Removes a call that failed or has an unknown outcome, so that a repeated call runs again.
     pub(crate) fn forget(&mut self, key: &str) {
         self.known.remove(key);
     }

@@ -1,7 +1,7 @@
 //! Calls and replies that are too large for one message. `shared/skills/README.md` defines the protocol.
 //!
-//! A worker may only respond to requests, so the executor drives both directions. Each transfer has a subject
-//! of its own, which keeps all its chunks on one worker of the queue group.
+//! A worker may only respond to requests, so the executor drives both directions. Each transfer has its own
+//! subject, which keeps all its chunks on one worker of the queue group.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::wire::{Accepts, header};
 const LENGTH: &str = "Cp-Length";
 /// The position of a chunk, in bytes.
 const OFFSET: &str = "Cp-Offset";
-/// The last token of the subject that takes the chunks of a call.
+/// The last token of the subject that accepts the chunks of a call.
 const UPLOAD: &str = "Cp-Upload";
 /// The last token of the subject that returns the chunks of a reply.
 const DOWNLOAD: &str = "Cp-Download";
@@ -25,7 +25,7 @@ const DOWNLOAD: &str = "Cp-Download";
 pub(crate) const INLINE_BYTES_MAX: usize = 1024 * 1024;
 const CHUNK_BYTES: usize = 512 * 1024;
 
-/// The largest call that is accepted. The executor sends less.
+/// The maximum size of an accepted call. The executor's own limit is lower.
 const CALL_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// The time after which a transfer without progress is abandoned.
@@ -60,9 +60,9 @@ impl Channel {
         format!("{}.chunks", self.subject)
     }
 
-    /// Returns the reply subject if the executor sent the message to `subject`. The broker can also deliver
-    /// stored messages to a subscription, if a consumer asks for it: they keep the subject they were stored at
-    /// and expect an acknowledgement.
+    /// Returns the reply subject if the executor sent the message to `subject`. A consumer can also make the broker
+    /// deliver stored messages to a subscription, but those keep their original subject and expect an
+    /// acknowledgment.
     pub(crate) fn caller(&self, message: &Message, subject: &str) -> Option<Subject> {
         let is_call = |reply: &Subject| {
             message.subject.as_str() == subject && reply.starts_with(&self.caller_inbox)
@@ -72,13 +72,13 @@ impl Channel {
             tracing::warn!(
                 subject = %message.subject,
                 reply_to = message.reply.as_deref(),
-                "refused: not a call of the executor"
+                "rejected a message that is not a call from the executor"
             );
         }
         reply_to
     }
 
-    /// Receives an announced call. Returns it as one message, whose reply goes to the last chunk.
+    /// Receives an announced call. Returns it as one message, with the reply subject of the last chunk.
     pub(crate) async fn receive(
         &self,
         offer: Message,
@@ -105,7 +105,7 @@ impl Channel {
         Ok((Message { payload, ..offer }, reply_to))
     }
 
-    /// Sends a reply, in chunks if that is needed and the caller supports it.
+    /// Sends a reply, in chunks if it is large and the caller supports them.
     pub(crate) async fn send(&self, reply_to: Subject, reply: Bytes, accepts: Accepts) {
         let sent = if reply.len() > INLINE_BYTES_MAX && accepts.chunks {
             self.send_chunks(reply_to, reply).await
@@ -114,7 +114,7 @@ impl Channel {
             published.map_err(TransferError::from)
         };
         if let Err(error) = sent {
-            tracing::error!(%error, "a reply was not delivered");
+            tracing::error!(%error, "failed to deliver a reply");
         }
     }
 
@@ -138,7 +138,7 @@ impl Channel {
     }
 }
 
-/// The subscription for one transfer. It ends when this is dropped.
+/// The subscription for one transfer, which ends on drop.
 struct Transfer<'a> {
     channel: &'a Channel,
     id: String,
@@ -161,7 +161,7 @@ impl<'a> Transfer<'a> {
         })
     }
 
-    /// The offset, the payload and the reply subject of the executor's next request.
+    /// Returns the offset, payload and reply subject of the executor's next request.
     async fn next(&mut self) -> Result<(usize, Bytes, Subject), TransferError> {
         let next = async {
             loop {

@@ -1,19 +1,19 @@
-//! A kit for workers in Rust: it receives the calls of a skill from NATS, runs an async function for each,
-//! and answers.
+//! A kit for writing workers in Rust. It receives a skill's calls from NATS, runs an async function for each, and
+//! replies.
 //!
-//! A call may be repeated with the same idempotency key. While the first call is in progress, the repeat is
-//! answered with `inProgress`. After a success it gets the same answer from memory. After a failure it is
-//! acted on again, because nothing was done.
+//! A call may be repeated with the same idempotency key. While the first call is in progress, the repeated call
+//! receives `inProgress`. After a success, it receives the cached reply. After a failure, it runs again, because
+//! the first call had no effect.
 //!
-//! Deliberately absent: a memory that outlives the process. A worker whose effects are not idempotent in
-//! themselves keeps the key beside its effect, in its own store.
+//! The cache does not outlive the process. A worker whose effects are not naturally idempotent must store the key
+//! together with the effect in its own data store.
 //!
-//! * [`wire`]: the format of calls and answers
+//! * [`wire`]: the format of calls and replies
 //! * [`chunks`]: calls and replies that are too large for one message
-//! * [`serve`]: the loop
-//! * [`progress`]: reports about a call that is in progress
-//! * [`link`]: the connection, and how it is closed without loss
-//! * [`answers`]: the bounded memory of answers
+//! * [`serve`]: the main loop
+//! * [`progress`]: progress reports for running calls
+//! * [`link`]: the connection and its lossless shutdown
+//! * [`answers`]: the bounded reply cache
 
 mod answers;
 mod chunks;

@@ -1,5 +1,5 @@
-//! The connection of a worker. The worker leaves a silent broker for another address, and loses no received
-//! call when it stops.
+//! A worker's broker connection. It fails over to another address if the broker is unresponsive, and loses no
+//! received calls on shutdown.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -12,34 +12,33 @@ use tokio::{
     time::{error::Elapsed, timeout},
 };
 
-/// The silence after which the client pings the broker. The client gives the connection up when two pings
-/// have no answer after the same time again: 9 s after the last sign of the broker.
+/// The idle time after which the client pings the broker. The client drops the connection if two pings are still
+/// unanswered after another interval, which is 9 s after the last message from the broker.
 const PING_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The time limit for connecting to one address before the next one is tried.
+/// The timeout for connecting to one address before trying the next.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The number of messages that wait in a subscription. Messages beyond it are dropped, and their callers try
-/// again with the same key.
+/// The maximum number of messages buffered in a subscription. Additional messages are dropped, and their callers
+/// retry with the same key.
 const WAITING_MAX: usize = 4096;
 
-/// A request for the connection's own user. The configuration that `controlplane broker-config` writes allows
-/// it.
+/// A request for information about the connection's user. The configuration that `controlplane broker-config`
+/// generates allows it.
 const QUESTION: &str = "$SYS.REQ.USER.INFO";
 
-/// The broker's time limit for answering [`QUESTION`].
+/// The timeout for the broker's response to [`QUESTION`].
 const ANSWERED_WITHIN: Duration = Duration::from_secs(2);
 
-/// The message limit that ends a subscription at once. The client goes on delivering messages up to this
-/// number. The broker reads no number of more than nine digits and treats this one as no number, so it stops
-/// sending immediately. A broker that could read it would go on sending until the client forgets the
-/// subscription.
+/// The message limit that ends a subscription immediately. The client keeps delivering messages up to this number.
+/// The broker cannot parse numbers with more than nine digits and treats this one as absent, so it stops sending
+/// immediately. A broker that could parse it would keep sending until the client removes the subscription.
 const AT_ONCE: u64 = u64::MAX;
 
-/// The broker did not confirm that it has received everything.
+/// The broker did not confirm that it received all messages.
 #[derive(Debug, thiserror::Error)]
 pub enum Unanswered {
-    #[error("the broker does not answer")]
+    #[error("the broker did not respond")]
     Silent(#[from] Elapsed),
     #[error("the connection was closed")]
     Closed(#[from] UnsubscribeError),
@@ -48,23 +47,22 @@ pub enum Unanswered {
 #[derive(Debug, Clone)]
 pub(crate) struct Link {
     pub client: Client,
-    /// The number of times the broker has refused [`QUESTION`]. The lock allows one question at a time, so a
-    /// refusal always belongs to the current one.
+    /// The number of times that the broker has denied [`QUESTION`]. The lock allows one request at a time, so a
+    /// denial always belongs to the current request.
     refused: Arc<Mutex<watch::Receiver<u64>>>,
 }
 
-/// Files in PEM for a connection with encryption.
+/// PEM files for a TLS connection.
 #[derive(Debug, Clone, Default)]
 pub struct Tls {
-    /// The authorities that vouch for the broker, beside those of the machine.
+    /// The certificate authorities to trust for the broker, in addition to the system's.
     pub ca_file: Option<PathBuf>,
-    /// A certificate and its key, for a broker that asks for one.
+    /// A client certificate and its key, for a broker that requires one.
     pub client: Option<(PathBuf, PathBuf)>,
 }
 
 impl Link {
-    /// Connects to one address or several, separated by commas. `password` may be the content of a `.creds`
-    /// file.
+    /// Connects to one or more comma-separated addresses. `password` may be the content of a `.creds` file.
     pub async fn open(
         url: &str,
         user: &str,
@@ -108,19 +106,19 @@ impl Link {
         })
     }
 
-    /// Waits until the broker has processed everything that was sent. The client's own flush returns as soon
-    /// as the bytes are written.
+    /// Waits until the broker has processed everything that was sent. The client's own flush returns as soon as the
+    /// bytes are written.
     ///
-    /// The broker processes the messages of a connection in order. Its answer to a question therefore comes
-    /// after it has processed everything sent before, and after everything it had sent itself. A broker with
-    /// an older configuration refuses the question, and the refusal proves the same.
+    /// The broker processes a connection's messages in order. Its response to a request therefore arrives after it
+    /// has processed all earlier messages, and after everything that it had already sent. A broker with an older
+    /// configuration denies the request, which gives the same guarantee.
     pub async fn flush(&self) -> Result<(), Unanswered> {
         let mut refused = self.refused.lock().await;
         refused.mark_unchanged();
         let request = Request::new().payload(Bytes::new()).timeout(None);
         let answered = async {
             tokio::select! {
-                // The broker's error that nobody answers also counts as an answer.
+                // A "no responders" error from the broker also counts as a response.
                 _ = self.client.send_request(QUESTION, request) => {}
                 _ = refused.changed() => {}
             }
@@ -128,11 +126,11 @@ impl Link {
         Ok(timeout(ANSWERED_WITHIN, answered).await?)
     }
 
-    /// Ends a subscription without losing a call. The calls that the broker sent before it knew of the end
-    /// can still be read; then the subscription yields nothing more.
+    /// Ends a subscription without losing a call. Calls that the broker sent before it processed the unsubscribe
+    /// can still be read, after which the subscription yields nothing more.
     ///
-    /// The client's own `drain` forgets the subscription as soon as the request is written, and drops the
-    /// messages on the way.
+    /// The client's own `drain` removes the subscription as soon as the request is written, and drops in-flight
+    /// messages.
     pub async fn end(&self, subscriber: &mut Subscriber) -> Result<(), Unanswered> {
         subscriber.unsubscribe_after(AT_ONCE).await?;
         let flushed = self.flush().await;

@@ -1,11 +1,11 @@
-//! Progress reports. They reach callers who watch the execution, are not stored, and may be lost.
+//! Progress reports for callers who are watching the execution. They are not stored and may be lost.
 
 use async_nats::Client;
 use serde_json::json;
 
 use crate::Call;
 
-/// The longest message that is sent. The control plane ignores a report of more than 8 KiB.
+/// The maximum length of a progress message. The control plane ignores reports larger than 8 KiB.
 const MESSAGE_CHARS_MAX: usize = 1000;
 
 /// Publishes the progress of the calls of one entry point.
@@ -38,7 +38,7 @@ impl Progress {
             .client
             .publish(self.subject.clone(), report.to_string().into());
         if let Err(error) = published.await {
-            tracing::debug!(%error, "cannot report progress");
+            tracing::debug!(%error, "failed to report progress");
         }
     }
 }

@@ -13,10 +13,10 @@ use crate::{Secrets, address::Private, cause, secret::SecretError};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Token responses have a few kilobytes, even with several JWTs.
+/// The maximum size of a token response. Real ones are a few kilobytes, even with several JWTs.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 
-/// The length of a server's error description in a message.
+/// The maximum length of a server's error description in a message.
 const DESCRIPTION_CHARS_MAX: usize = 400;
 
 pub struct Endpoint {

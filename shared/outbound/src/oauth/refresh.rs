@@ -27,7 +27,7 @@ impl RefreshToken {
         }
     }
 
-    /// Excludes other clients of the same file, also in other processes, until the result is dropped.
+    /// Locks the file against other clients, including those in other processes, until the result is dropped.
     /// Returns `None` if the directory is read-only.
     pub async fn lock(&self) -> Option<File> {
         let path = sibling(&self.file, ".lock");
@@ -60,8 +60,8 @@ impl RefreshToken {
     }
 }
 
-/// Replaces the file atomically. A file that is mounted on its own cannot be renamed over, so it is
-/// overwritten instead.
+/// Replaces the file atomically. A file that is a mount point cannot be renamed over, so it is overwritten in
+/// place.
 fn write(path: &Path, token: &str) -> io::Result<()> {
     let write_to = |path: &Path| {
         let mut file = create(path)?;
