@@ -1,4 +1,4 @@
-//! `events show`: stored events, for people and for programs.
+//! `events show`: prints stored events as text or JSON.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -27,38 +27,38 @@ use crate::{
     watch,
 };
 
-/// Events are shown that fit all filters.
+/// Event filters. An event must match all of them to be shown.
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Read what `events export` or `evidence get` wrote instead of the log; needs no control plane
+    /// Read a file written by `events export` or `evidence get` instead of the live log; works offline
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
-    /// Only what happened to this execution
+    /// Filter by execution
     #[arg(long, value_name = "EXECUTION")]
     execution: Option<ExecutionId>,
-    /// Only these events, such as `execution.approved`, or all that begin so: `execution.step.*`;
-    /// may be repeated
+    /// Filter by event type, such as `execution.approved`, or by prefix, such as `execution.step.*`; may be
+    /// repeated
     #[arg(long = "type", value_name = "EVENT", value_delimiter = ',', value_parser = kind)]
     types: Vec<String>,
-    /// Only those of this workspace
+    /// Filter by workspace
     #[arg(long, value_name = "WORKSPACE")]
     workspace: Option<WorkspaceId>,
-    /// Only those at or after this: an instant, or how long ago, such as 90m, 24h or 7d
+    /// Only events at or after this time: a timestamp, or a relative time such as 90m, 24h or 7d
     #[arg(long, value_name = "WHEN", value_parser = instant)]
     since: Option<Timestamp>,
-    /// Only those before this: an instant, or how long ago
+    /// Only events before this time: a timestamp or a relative time
     #[arg(long, value_name = "WHEN", value_parser = instant)]
     until: Option<Timestamp>,
-    /// Only the one with this id, or at this place: an answer's position, or a stream and a number, such
-    /// as `CONTROL_PLANE_00:12`
+    /// Show one event, by ID, by a position from a response, or by stream and sequence number, such as
+    /// `CONTROL_PLANE_00:12`
     #[arg(long, value_name = "ID|POSITION", value_parser = which)]
     event: Option<Which>,
-    /// Show all that each event says
+    /// Include each event's full payload
     #[arg(long)]
     payloads: bool,
 }
 
-/// A single event, by its id or by its place.
+/// A single event, identified by ID or position.
 #[derive(Debug, Clone)]
 enum Which {
     Id(EventId),
@@ -100,13 +100,13 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         }
     }
     if shown == 0 {
-        screen.line(&screen.faint("there is no such event"));
+        screen.line(&screen.faint("no matching events"));
     }
     Ok(())
 }
 
 impl Args {
-    /// Reads the streams that may hold the wanted events, each up to its present end.
+    /// Reads each stream that may contain matching events, up to its current end.
     async fn read(
         &self,
         journal: &dyn Journal,
@@ -139,7 +139,7 @@ impl Args {
             Some(Which::At(positions)) => positions.get(stream) > 0,
             Some(Which::Id(_)) | None => true,
         };
-        // The shard of an execution follows from its id alone.
+        // An execution's shard depends only on its ID.
         let of_execution = self.execution.map(|id| {
             let shard = contracts::subject::Shard::of(&id.to_string());
             let subject = format!("controlPlane.x.execution.{shard}.");
@@ -163,7 +163,7 @@ impl Args {
         if let Ok(recorded) = recorded {
             return self.fits(recorded);
         }
-        // An event that cannot be read is shown if it may be one of the wanted events.
+        // Show an undecodable event if its subject suggests that it may match.
         let id = self.execution.map(|id| id.to_string());
         let workspace = self.workspace.as_ref().map(|it| format!(".{it}."));
         let has = |part: Option<String>| part.is_none_or(|part| entry.raw.subject.contains(&part));
@@ -213,7 +213,7 @@ impl Args {
                 });
                 screen.answer(&unreadable, || {
                     let told = format!(
-                        "{place}  {}: cannot be read: {}",
+                        "{place}  {}: cannot decode the event: {}",
                         plain(subject),
                         plain(&why)
                     );
@@ -238,7 +238,7 @@ impl Args {
             );
             if *is_changed {
                 text.push_str("\n  ");
-                text.push_str(&screen.alert("changed since it was exported"));
+                text.push_str(&screen.alert("modified after export"));
             }
             if self.payloads
                 && let Some(data) = event.get("data")
@@ -251,7 +251,7 @@ impl Args {
     }
 }
 
-/// A position in the form that `--event` takes.
+/// Formats a position as `--event` accepts it.
 fn place(Position { stream, sequence }: Position) -> String {
     format!("{}:{sequence}", stream.name())
 }
@@ -268,8 +268,7 @@ fn which(text: &str) -> Result<Which, String> {
         Some(Position { stream, sequence })
     });
     place.map(|place| Which::At(place.into())).ok_or_else(|| {
-        "use an event's id, a position as an answer names it, or a stream and a number, such as \
-         CONTROL_PLANE_00:12"
+        "use an event ID, a position from a response, or a stream and sequence number such as CONTROL_PLANE_00:12"
             .to_owned()
     })
 }

@@ -36,31 +36,31 @@ use crate::{
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Make a publisher's key, and print what a trust document needs
+    /// Generate a publisher key and print its public key for the trust document
     Keygen {
-        /// Where the private key goes; nobody else can read the file
+        /// File to write the private key to; only you can read it
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
-    /// Sign a manifest, as its last change
+    /// Sign a manifest; any later change invalidates the signature
     Sign {
-        /// The manifest, signed or not
+        /// Manifest to sign; it may already have a signature
         manifest: PathBuf,
-        /// The private key; the context's key for the manifest's publisher where it is left out
+        /// Private key file; defaults to the context's key for the manifest's publisher
         #[arg(long, value_name = "FILE")]
         key: Option<PathBuf>,
-        /// Where the signed manifest goes; standard output where it is left out
+        /// File to write the signed manifest to; defaults to standard output
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
-        /// After this instant the signature is refused: a courtesy, as whoever holds the manifest can
+        /// Time after which the signature is rejected. This is advisory, because anyone with the manifest can
         /// remove it; to retire a key, use `notAfter` in the trust document
         #[arg(long, value_name = "INSTANT")]
         expires: Option<Timestamp>,
     },
-    /// Describe tools that exist already as a skill, to look through and to sign
+    /// Generate a skill from existing tools, ready to review and sign
     #[command(subcommand)]
     Import(import::Command),
-    /// Tell everything that an installation would find; nothing is recorded
+    /// Run all installation checks on a manifest without installing or recording anything
     Verify(Signed),
     /// Install a skill from its signed manifest
     Install {
@@ -73,29 +73,29 @@ pub enum Command {
     },
     /// List the skills of the workspace
     List {
-        /// The disabled ones too
+        /// Include disabled skills
         #[arg(long)]
         all: bool,
-        /// At most so many
+        /// Maximum number of skills to list
         #[arg(long, default_value_t = 100)]
         limit: u32,
-        /// After leaving out so many
+        /// Number of skills to skip
         #[arg(long)]
         offset: Option<u32>,
-        /// Show nothing older than this position, as an earlier answer names it
+        /// Return data at least as recent as this log position, taken from an earlier response
         #[arg(long, value_name = "POSITION")]
         at_least: Option<Positions>,
     },
-    /// List what may be asked for: the actions of installed skills, and whether a worker serves them
+    /// List the actions of installed skills and whether a worker is connected for each
     Actions(actions::Args),
-    /// Start nothing more with a skill
+    /// Disable a skill so that no new steps use it
     Disable {
-        /// Its key, as `skill list` shows it
+        /// Skill key, as shown by `skill list`
         skill: SkillKey,
-        /// One version; all of them where it is left out
+        /// Disable only this version; defaults to all versions
         #[arg(long, value_name = "VERSION", value_parser = version)]
         only: Option<SkillVersion>,
-        /// Why, for the record
+        /// Reason to record in the audit trail
         #[arg(long)]
         reason: Option<String>,
     },
@@ -103,16 +103,15 @@ pub enum Command {
 
 #[derive(Debug, clap::Args)]
 pub struct Signed {
-    /// The signed manifest
+    /// Signed manifest file
     manifest: PathBuf,
-    /// What the manifest describes: its digest is compared. Where it is left out, the
-    /// manifest's own word is sent
+    /// Artifact whose digest is checked against the manifest; if omitted, the digest stated in the manifest is sent
     #[arg(long, value_name = "FILE")]
     artifact: Option<PathBuf>,
 }
 
 impl Signed {
-    /// The manifest, and the digest of the artifact that it describes.
+    /// Returns the manifest and the digest of its artifact.
     fn read(&self) -> Result<(SkillManifest, String), Failure> {
         let manifest = read_manifest(&self.manifest)?;
         let digest = match &self.artifact {
@@ -200,11 +199,11 @@ async fn verify(global: &Global, signed: &Signed) -> Result<(), Failure> {
     if output.verified {
         return Ok(());
     }
-    let refused = "it would not be installed".to_owned();
+    let refused = "verification failed: the skill would not be installed".to_owned();
     Err(Failure::Unsuccessful(refused))
 }
 
-/// Prints on standard error what a manifest's author may not have meant.
+/// Prints review findings about a manifest to standard error.
 fn remark(screen: Screen, topic: &str, findings: &[Finding]) {
     for line in found(findings.iter()) {
         screen.aside().note(topic, &line);
@@ -219,8 +218,8 @@ fn told(screen: Screen, input: &VerifyInput, output: &VerifyOutput) -> String {
         ("compatibility", output.compatibility_verified),
     ] {
         let holds = match holds {
-            Some(true) => screen.good("holds"),
-            Some(false) | None => screen.alert("does not hold"),
+            Some(true) => screen.good("passed"),
+            Some(false) | None => screen.alert("failed"),
         };
         lines.push(format!("{name:<14} {holds}"));
     }
@@ -238,7 +237,11 @@ fn told(screen: Screen, input: &VerifyInput, output: &VerifyOutput) -> String {
 }
 
 fn named(manifest: &SkillManifest) -> Result<(SkillKey, SkillVersion), Failure> {
-    let malformed = |error| Failure::Usage(format!("the manifest names no skill: {error}"));
+    let malformed = |error| {
+        Failure::Usage(format!(
+            "invalid skill key or version in the manifest: {error}"
+        ))
+    };
     Ok((
         manifest.skill.key.parse().map_err(malformed)?,
         manifest.skill.version.parse().map_err(malformed)?,
@@ -289,7 +292,7 @@ pub fn read_manifest(path: &Path) -> Result<SkillManifest, Failure> {
     InputText::file(path)?.document(&SkillManifest::schema())
 }
 
-/// The digest of an artifact, in the form that manifests use.
+/// Returns an artifact's digest in the format used by manifests.
 pub fn digest_of(artifact: &Path) -> Result<String, Failure> {
     let bytes = fs::read(artifact).map_err(|error| {
         Failure::Usage(format!(
@@ -338,7 +341,7 @@ async fn list(global: &Global, input: &ListInput) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Every version of every skill, including disabled ones.
+/// Fetches every version of every skill, including disabled ones.
 async fn all_versions(api: &Api) -> Result<Vec<SkillSummary>, Failure> {
     let mut versions = Vec::new();
     let mut input = ListInput {
@@ -383,7 +386,7 @@ async fn disable(
             version.unwrap_or_default()
         )
     });
-    // The skill is disabled even if this identity may not list skills.
+    // Ignore errors: the skill is already disabled, even if this identity cannot list skills.
     let versions = all_versions(&session.api).await.unwrap_or_default();
     let parts = versions.iter().filter(|it| {
         it.status == SkillStatus::Installed
@@ -398,7 +401,7 @@ async fn disable(
     } in parts
     {
         let warning = format!(
-            "`{skill_key}@{version}` is part of the same import and stays enabled: disable it too"
+            "`{skill_key}@{version}` is part of the same import and is still enabled: disable it too"
         );
         screen.aside().note("warning", &warning);
     }

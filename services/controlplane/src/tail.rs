@@ -1,4 +1,4 @@
-//! `events tail`: the events of a workspace, as they happen.
+//! `events tail`: follows a workspace's events in real time.
 
 use contracts::{ids::ExecutionId, plan::Status, position::Positions, registry::FeedName};
 
@@ -13,26 +13,25 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Only these events, such as `execution.completed`, or all that begin so: `execution.step.*`;
-    /// may be repeated
+    /// Filter by event type, such as `execution.completed`, or by prefix, such as `execution.step.*`; may be
+    /// repeated
     #[arg(long = "type", value_name = "EVENT", value_delimiter = ',', value_parser = kind)]
     types: Vec<String>,
-    /// Only what happens to this execution
+    /// Filter by execution
     #[arg(long, value_name = "EXECUTION")]
     execution: Option<ExecutionId>,
-    /// Only events after which their execution stands so; may be repeated
+    /// Filter by the execution's status after the event; may be repeated
     #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = status)]
     status: Vec<Status>,
-    /// Begin after this position, as an earlier answer names it, and not now; `v1` is before
-    /// everything
+    /// Start after this log position, taken from an earlier response, instead of now; `v1` starts at the beginning
     #[arg(long, value_name = "POSITION")]
     after: Option<Positions>,
-    /// What changes what there is to vote on, and nothing else
+    /// Show only events that change the pending approvals
     #[arg(long, conflicts_with_all = ["types", "execution", "status"])]
     approvals: bool,
 }
 
-/// Prints events until Ctrl-C. A broken feed is opened again and continues from where it was.
+/// Prints events until Ctrl-C. A disconnected feed reconnects and resumes from its last position.
 pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     let usually = if args.approvals { "approver" } else { "admin" };
     let session = global.session(usually)?;
@@ -48,7 +47,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
 }
 
 impl Args {
-    /// The path of the feed. None of its parts needs to be encoded: see [`kind`].
+    /// Returns the feed's path. None of its parts needs URL encoding: see [`kind`].
     fn path(&self) -> String {
         let mut asked: Vec<String> = Vec::new();
         if !self.types.is_empty() {
@@ -73,7 +72,7 @@ impl Args {
     }
 }
 
-/// An event in one line: its time, its correlation id, its name and its details.
+/// Formats an event on one line: its time, correlation ID, name and details.
 fn line(screen: Screen, event: &CloudEvent) -> String {
     let of = event.others.get("correlationid");
     let of = of.and_then(serde_json::Value::as_str).unwrap_or_default();
@@ -85,13 +84,12 @@ fn line(screen: Screen, event: &CloudEvent) -> String {
     )
 }
 
-/// Checks the characters of an event's name or of its beginning. Only the server knows which names
-/// exist.
+/// Validates the characters of an event name or prefix. Only the server knows which names exist.
 pub fn kind(text: &str) -> Result<String, String> {
     let known = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '*');
     if !text.is_empty() && text.chars().all(known) {
         Ok(text.to_owned())
     } else {
-        Err("use an event's name, such as plan.compiled, or its beginning and `*`".to_owned())
+        Err("use an event name such as plan.compiled, or a prefix followed by `*`".to_owned())
     }
 }

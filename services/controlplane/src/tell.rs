@@ -1,4 +1,4 @@
-//! `events account`: explains an execution in words.
+//! `events account`: prints the audit report of an execution.
 
 use std::path::PathBuf;
 
@@ -21,12 +21,12 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// The execution's id
+    /// Execution ID
     execution: ExecutionId,
-    /// Read what `events export` or `evidence get` wrote instead of the log; needs no control plane
+    /// Read a file written by `events export` or `evidence get` instead of the live log; works offline
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
-    /// The execution's workspace [default: the context's, or the one that a file has it in]
+    /// Workspace of the execution [default: from the context, or from the file]
     #[arg(long)]
     workspace: Option<WorkspaceId>,
 }
@@ -65,7 +65,7 @@ async fn read(
     let loaded = journal.load(aggregate, Read::Confirmed).await;
     let events = loaded.map_err(|error| Failure::Undecided(Box::new(error)))?;
     if events.is_empty() {
-        return Err(Failure::Unsuccessful(format!("there is no `{aggregate}`")));
+        return Err(Failure::Unsuccessful(format!("`{aggregate}` not found")));
     }
     let end = journal.last_sequence(StreamId::Catalogue).await;
     let end = end.map_err(unreadable)?;

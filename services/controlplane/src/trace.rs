@@ -24,20 +24,20 @@ use crate::{
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Show everything that happened to an execution, in order
+    /// Show all events of an execution in order
     Get {
-        /// Its id
+        /// Execution ID
         execution: ExecutionId,
-        /// With what each event says, which holds personal data
+        /// Include event payloads, which contain personal data
         #[arg(long)]
         payloads: bool,
-        /// Show nothing older than this position, as an earlier answer names it
+        /// Return data at least as recent as this log position, taken from an earlier response
         #[arg(long, value_name = "POSITION", conflicts_with = "from")]
         at_least: Option<Positions>,
-        /// Read what `events export` or `evidence get` wrote instead; needs no control plane
+        /// Read a file written by `events export` or `evidence get` instead of querying the server; works offline
         #[arg(long, value_name = "FILE")]
         from: Option<PathBuf>,
-        /// The workspace of the execution, where a file holds one of this id in several
+        /// Workspace of the execution, if the file contains this ID in several workspaces
         #[arg(long, requires = "from")]
         workspace: Option<WorkspaceId>,
     },
@@ -75,7 +75,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Gives the same answer as a projector, from a file.
+/// Builds the same response as the projector, from a file.
 async fn recorded(
     file: &Path,
     execution_id: ExecutionId,
@@ -114,7 +114,7 @@ pub async fn entries(
     api.ask(OperationName::TraceGet, &input).await
 }
 
-/// A table with a row for each event.
+/// Formats a table with one row per event.
 pub fn table(screen: Screen, entries: &[TraceEntry]) -> String {
     let begun = entries.first().map(|entry| entry.timestamp);
     let rows: Vec<_> = entries

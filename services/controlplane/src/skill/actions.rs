@@ -1,4 +1,4 @@
-//! `skill actions`: the actions that may be asked for.
+//! `skill actions`: lists the available actions.
 
 use contracts::{
     ids::SkillKey,
@@ -17,15 +17,15 @@ use crate::{
 
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Only those with these words in their name, description or labels
+    /// Search for these words in action names, descriptions and labels
     text: Option<String>,
-    /// Only those of this skill
+    /// Filter by skill
     #[arg(long)]
     skill: Option<SkillKey>,
-    /// Show the schemas of their inputs and outputs
+    /// Include input and output schemas
     #[arg(long)]
     schemas: bool,
-    /// At most so many of one answer
+    /// Number of actions per page
     #[arg(long, default_value_t = 100)]
     limit: u32,
 }
@@ -46,7 +46,7 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
         let screen = session.screen;
         screen.answer(&output, || {
             if output.items.is_empty() {
-                return screen.faint("no installed skill has such an action");
+                return screen.faint("no matching actions");
             }
             let items = output.items.iter();
             let items: Vec<_> = items.map(|it| shown(screen, it, args.schemas)).collect();
@@ -63,7 +63,7 @@ fn shown(screen: Screen, item: &ActionSummary, with_schemas: bool) -> String {
     let mut lines = vec![screen.bold(&plain(&item.uses))];
     let mut say = |topic: &str, text: &str| lines.push(screen.told(topic, text));
     if let Some(description) = &item.description {
-        say("does", description);
+        say("description", description);
     }
     let (effect, risk) = (effect(item.effect), risk(item.risk));
     say(
@@ -78,20 +78,20 @@ fn shown(screen: Screen, item: &ActionSummary, with_schemas: bool) -> String {
         say("input", &spaced(&item.input));
         say("output", &spaced(&item.output));
     } else {
-        say("takes", &members(&item.input));
+        say("inputs", &members(&item.input));
     }
     say(
         "worker",
         match item.is_served {
-            Some(true) => "serves it now",
-            Some(false) => "none serves it now",
-            None => "the broker does not tell whether one serves it",
+            Some(true) => "connected",
+            Some(false) => "not connected",
+            None => "unknown (not reported by the broker)",
         },
     );
     lines.join("\n")
 }
 
-/// The members that a schema names. Those that may be left out are in brackets.
+/// Lists the fields of a schema, with optional ones in brackets.
 fn members(schema: &Value) -> String {
     let required = schema.get("required").and_then(Value::as_array);
     let is_required = |name: &str| required.is_some_and(|all| all.iter().any(|it| it == name));
@@ -108,7 +108,7 @@ fn members(schema: &Value) -> String {
         })
         .collect();
     if names.is_empty() {
-        return "what its schema says: see `--schemas`".to_owned();
+        return "use `--schemas` to see the input schema".to_owned();
     }
     names.join(", ")
 }

@@ -45,16 +45,16 @@ pub enum Command {
 
 #[derive(Debug, clap::Args)]
 pub struct Common {
-    /// The skill's key [default: from the name of the server or document]
+    /// Skill key [default: derived from the name of the server or document]
     #[arg(long, value_name = "KEY")]
     key: Option<SkillKey>,
-    /// The skill's version [default: that of the source or 1.0.0, raised if an earlier import differs]
+    /// Skill version [default: the source's version or 1.0.0, incremented if it differs from an earlier import]
     #[arg(long = "skill-version", value_name = "VERSION", value_parser = super::version)]
     version: Option<SkillVersion>,
     /// The publisher that signs the skill
     #[arg(long, default_value = signing::DEVELOPMENT)]
     publisher: String,
-    /// The directory for the files; edits to those of an earlier import are kept [default: .]
+    /// Output directory; edits to the files of an earlier import are preserved [default: .]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Sign the skill with the context's key and install it
@@ -89,7 +89,7 @@ pub struct Mcp {
 pub struct OpenApi {
     /// The document, in JSON or YAML
     document: PathBuf,
-    /// Import only this operation, by its id or as `GET /orders`; may be repeated
+    /// Import only this operation, specified by ID or as `GET /orders`; may be repeated
     #[arg(long, value_name = "OPERATION")]
     only: Vec<String>,
     /// The API's base URL, which replaces every server in the document
@@ -104,7 +104,7 @@ pub struct OpenApi {
     /// Never send this parameter, such as a token that a credential replaces; may be repeated
     #[arg(long, value_name = "NAME")]
     omit_parameter: Vec<String>,
-    /// The directory that referenced files must be in [default: that of the document]
+    /// Directory that referenced files must be in [default: the document's directory]
     #[arg(long, value_name = "DIR")]
     ref_root: Option<PathBuf>,
 }
@@ -145,7 +145,7 @@ pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
         let faults = faults.flat_map(|manifest| review::complete(manifest).faults);
         notes.extend(faults.map(|fault| {
             Note::general(format!(
-                "correct the edit at `{}`: {}",
+                "fix your edit at `{}`: {}",
                 fault.path, fault.message
             ))
         }));
@@ -182,7 +182,7 @@ async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {
     };
     // Everything from the first word on belongs to the server, including a misspelled option.
     if let Some(option) = words.first().filter(|word| word.starts_with('-')) {
-        let what = "is no option of this command, and no server";
+        let what = "is neither a valid option nor a server";
         return Err(Failure::Usage(format!("`{option}` {what}: see `--help`")));
     }
     let server = match words.as_slice() {
@@ -213,8 +213,8 @@ async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {
     })
 }
 
-/// Makes the bridge start a server in the current directory, if its command has a relative path. The server has
-/// run by now, so a file that it creates exists.
+/// Makes the bridge start the server in the current directory if its command contains a relative path. The server
+/// has already run at this point, so any file that it creates exists.
 fn fix_directory(tools: &mut Tools) -> Option<Note> {
     let Tools::Mcp(McpTools {
         server: McpServer::Process(process),
@@ -286,8 +286,8 @@ impl Common {
     }
 }
 
-/// Skips the actions that could not be installed, so that the others can. Each is reviewed alone,
-/// because the limits on a whole manifest are met by splitting it.
+/// Skips the actions that cannot be installed, so that the rest can be. Each action is reviewed separately, because
+/// limits on a whole manifest are met by splitting it.
 fn skip_uninstallable(found: &mut Found, names: &Names) -> Result<(), Failure> {
     let mut manifest = found.proposal(names).map_err(anyhow::Error::new)?.manifest;
     manifest.metadata = Optional::Absent;
@@ -306,7 +306,7 @@ fn skip_uninstallable(found: &mut Found, names: &Names) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The reason why a manifest with these actions could not be installed.
+/// Returns the reason why a manifest with these actions cannot be installed, if any.
 fn problem(manifest: &mut SkillManifest, actions: Value) -> Option<String> {
     if !Size::of(&actions).is_installable() {
         return Some("its schemas are too large for a manifest".to_owned());

@@ -1,13 +1,14 @@
-//! Warns of actions that a new version removes. A plan can still call them by naming the earlier version.
+//! Warns about actions that a new version removes. A plan can still call them by specifying the earlier version.
 
 use contracts::manifest::SkillManifest;
 
 use crate::{api::Api, mcp::catalogue};
 
-/// The most action names that a warning lists.
+/// The maximum number of action names listed in a warning.
 const NAMES_MAX: usize = 10;
 
-/// Call this before the manifest is installed. There is no warning if the current actions cannot be listed.
+/// Returns a warning about removed actions. Call it before installing the manifest. Returns `None` if the current
+/// actions cannot be listed.
 pub async fn warning(api: &Api, manifest: &SkillManifest) -> Option<String> {
     let (key, kept) = (&manifest.skill.key, manifest.skill_metadata().ok()?.actions);
     let (mut removed, mut cursor) = (Vec::new(), None);
@@ -35,7 +36,7 @@ pub async fn warning(api: &Api, manifest: &SkillManifest) -> Option<String> {
         (removed.len() > NAMES_MAX).then(|| format!("and {} more", removed.len() - NAMES_MAX));
     let names = names.chain(more).collect::<Vec<_>>().join(", ");
     Some(format!(
-        "plans that name `{key}@{version}` can still call {names}: to prevent that, run \
-         `skill disable {key} --only {version}`, and likewise for earlier versions"
+        "plans that specify `{key}@{version}` can still call {names}: to prevent that, run `skill disable \
+         {key} --only {version}`, and do the same for earlier versions"
     ))
 }

@@ -1,4 +1,4 @@
-//! Keys of publishers in files, and the manifests that are signed with them.
+//! Manages publisher key files and signs manifests with them.
 
 use std::{
     fs,
@@ -25,8 +25,8 @@ use crate::{context::write_private, failure::Failure, screen::put, session::Glob
 /// The provenance that development keys are trusted for.
 pub const DEVELOPMENT: &str = "development";
 
-/// Trusts every key in a directory, each as a development key of the publisher that its file is
-/// named after.
+/// Builds a trust document from a key directory. Each key is trusted as a development key of the publisher that its
+/// file is named after.
 pub fn trust_of(keys: &Path) -> Result<Trust, Failure> {
     let mut publishers = Vec::new();
     let entries = fs::read_dir(keys)
@@ -46,7 +46,7 @@ pub fn trust_of(keys: &Path) -> Result<Trust, Failure> {
     Ok(Trust { publishers })
 }
 
-/// A publisher with this key and no other.
+/// Returns a trusted publisher with this key as its only key.
 pub fn trusted(publisher: &str, key: &Path) -> Result<TrustedPublisher, Failure> {
     let key = read_key(key)?;
     let public_key = key::public_key_text(&key.verifying_key()).map_err(anyhow::Error::new)?;
@@ -61,7 +61,7 @@ pub fn trusted(publisher: &str, key: &Path) -> Result<TrustedPublisher, Failure>
     })
 }
 
-/// Makes a private key, in a file that only its owner may read. Returns the public key.
+/// Generates a private key in a file that only its owner can read. Returns the public key.
 pub fn make_key(path: &Path) -> Result<String, Failure> {
     let key = key::keygen(System.random_bytes());
     let pem = key::private_key_pem(&key).map_err(anyhow::Error::new)?;
@@ -90,7 +90,7 @@ pub fn read_key(path: &Path) -> Result<ed25519_dalek::SigningKey, Failure> {
 pub fn keygen(global: &Global, out: &Path) -> Result<(), Failure> {
     if out.exists() {
         return Err(Failure::Usage(format!(
-            "`{}` is there already: a key is never overwritten",
+            "`{}` already exists: keys are never overwritten",
             out.display()
         )));
     }
@@ -114,7 +114,7 @@ pub fn sign(
     expires_at: Option<Timestamp>,
 ) -> Result<(), Failure> {
     let unsigned = read_manifest(manifest)?;
-    // The manifest may be meant for another control plane, so it is signed despite its faults.
+    // Sign despite review errors, because the manifest may be intended for another control plane.
     let Review { faults, warnings } = review::complete(&unsigned);
     remark(global.screen(), "fault", &faults);
     remark(global.screen(), "warning", &warnings);
@@ -142,16 +142,16 @@ pub fn sign(
 
 pub fn publisher_key(global: &Global, publisher: &str) -> Result<PathBuf, Failure> {
     let keys = global.context()?.keys.ok_or_else(|| {
-        Failure::Usage("the context names no keys: name one with `--key`".to_owned())
+        Failure::Usage("the context has no key directory: specify a key with `--key`".to_owned())
     })?;
-    // The name comes from a file that anyone may have written.
+    // The publisher name comes from an untrusted file, so use only its last path component.
     let key = Path::new(publisher)
         .file_name()
         .map(|name| keys.join(format!("{}.pem", name.display())));
     match key.filter(|key| key.is_file()) {
         Some(key) => Ok(key),
         None => Err(Failure::Usage(format!(
-            "there is no key of the publisher `{publisher}` in `{}`: name one with `--key`",
+            "no key for publisher `{publisher}` in `{}`: specify one with `--key`",
             keys.display()
         ))),
     }

@@ -17,10 +17,10 @@ pub struct Args {
     /// bearer token]
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
-    /// Send the content of a file as a header; may be repeated
+    /// Send the contents of a file as a header; may be repeated
     #[arg(long, value_name = "NAME=FILE", value_parser = assignment)]
     secret_header: Vec<(String, String)>,
-    /// Send the content of a file as a query parameter; may be repeated
+    /// Send the contents of a file as a query parameter; may be repeated
     #[arg(long, value_name = "NAME=FILE", value_parser = assignment)]
     secret_query: Vec<(String, String)>,
     /// Obtain access tokens with this OAuth client
@@ -35,7 +35,7 @@ pub struct Args {
     /// The OAuth token endpoint [default: from the document]
     #[arg(long, value_name = "URL", requires = "client_id")]
     token_url: Option<String>,
-    /// An OAuth scope to request; may be repeated [default: those that the operations need]
+    /// An OAuth scope to request; may be repeated [default: the scopes that the operations require]
     #[arg(long, value_name = "SCOPE", requires = "client_id")]
     scope: Vec<String>,
     /// A PEM file with the CA that issued the server's certificate
@@ -53,7 +53,7 @@ pub struct Args {
 }
 
 impl Args {
-    /// The settings, with the secrets for named security schemes.
+    /// Returns the access settings, including the secrets for named security schemes.
     pub fn access(&self, credentials: &[(String, String)]) -> Access {
         let file = |file: &Option<PathBuf>| file.as_deref().map(absolute);
         Access {
@@ -91,8 +91,8 @@ fn files(assignments: &[(String, String)]) -> BTreeMap<String, PathBuf> {
     assignments.iter().map(entry).collect()
 }
 
-/// The bridge may run in another directory. Symbolic links are kept, because Kubernetes rotates a
-/// secret by changing one.
+/// Makes a path absolute, because the bridge may run in another directory. Does not resolve symbolic links, because
+/// Kubernetes rotates a secret by changing one.
 fn absolute(file: &Path) -> PathBuf {
     path::absolute(file).unwrap_or_else(|_| file.to_owned())
 }

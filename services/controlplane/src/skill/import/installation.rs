@@ -55,8 +55,8 @@ pub async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> R
     Ok(())
 }
 
-/// Reports the parts and versions that the new bridge file no longer serves. With `disables`, they are disabled, so
-/// that their pending calls fail instead of waiting for a worker.
+/// Reports the parts and versions that the new bridge file does not serve. If `disables` is set, also disables
+/// them, so that their pending calls fail instead of waiting for a worker.
 pub async fn retire(
     global: &Global,
     revision: &Revision,
@@ -71,7 +71,7 @@ pub async fn retire(
             .all(|it| it.skill.key != skill.key)
         {
             let key: SkillKey = skill.key.parse().map_err(anyhow::Error::new)?;
-            obsolete.push((key, None, "has no actions any more"));
+            obsolete.push((key, None, "has no remaining actions"));
         }
     }
     for (key, version) in &revision.dropped {
@@ -90,7 +90,7 @@ pub async fn retire(
         let why = format!("`{name}` {reason}");
         notes.push(Note::general(
             if disables && disable(global, &key, version, &why).await? {
-                format!("{why}, and was disabled: its pending calls will fail")
+                format!("{why} and has been disabled: its pending calls will fail")
             } else {
                 format!("{why}: if it is installed, run `skill disable {key}{only}`")
             },

@@ -19,7 +19,7 @@ use crate::{
     vote::effect,
 };
 
-/// The limits of the text form. The JSON form is complete.
+/// Limits on text output. JSON output is not truncated.
 const CHANGES_MAX: usize = 100;
 const VALUE_CHARS_MAX: usize = 100;
 const DESCRIPTION_CHARS_MAX: usize = 60;
@@ -102,9 +102,9 @@ impl Report<'_> {
             ));
         } else {
             lines.push(format!(
-                "The actions are split over {} skills. Review the proposed effects and risks in:\n  \
-                 {}\nThen repeat this command with `--install`, which keeps your edits. To import \
-                 fewer operations, use `--only`.",
+                "The actions are split across {} skills. Review the proposed effects and risks in:\n  \
+                 {}\nThen repeat this command with `--install`, which keeps your edits. To import fewer \
+                 operations, use `--only`.",
                 files.len(),
                 files.join("\n  ")
             ));
@@ -115,7 +115,7 @@ impl Report<'_> {
         };
         let bridge = quoted(&self.files.bridge().to_string_lossy());
         let heading = if self.revision.changes.is_empty() {
-            "Serve it"
+            "Start the bridge"
         } else {
             "Restart the bridge to serve this version"
         };
@@ -124,7 +124,7 @@ impl Report<'_> {
     }
 }
 
-/// The guesses about an action that a reviewer should confirm.
+/// Returns the assumptions about an action that a reviewer should confirm.
 fn cautions(name: &ActionName, action: &ActionDefinition) -> impl Iterator<Item = String> {
     let moves_money = action.effect == Effect::Money || action.labels.contains("money");
     let amount = action.amount.as_ref();
@@ -135,8 +135,7 @@ fn cautions(name: &ActionName, action: &ActionDefinition) -> impl Iterator<Item 
         (_, Some(at)) => format!("may move money: check that `{at}` is in major units (12.50)"),
         (None, None) => "may move money, but policies see no amount until you add `amount`".into(),
     };
-    let open =
-        format!("labelled `{OPEN_WORLD}`, because a read can carry data to an outside party");
+    let open = format!("labeled `{OPEN_WORLD}` because a read can send data to an external party");
     let is_open_read = action.effect == Effect::Read && action.labels.contains(OPEN_WORLD);
     let open = is_open_read.then_some(open);
     let secret = "may take or return a secret, which the log would store: delete the action from the manifest unless \
@@ -173,7 +172,7 @@ fn table(screen: Screen, actions: &[Listed<'_>], is_split: bool) -> String {
     screen.table(&["ACTION", "EFFECT", "RISK", "DESCRIPTION"], &rows)
 }
 
-/// One line for each distinct message, with the actions that it concerns.
+/// Formats one line per distinct message, listing the actions that it applies to.
 fn notes(notes: &[Note]) -> Vec<String> {
     let mut grouped: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for note in notes {
