@@ -1,8 +1,8 @@
-//! The inbox on JetStream.
+//! The JetStream implementation of the inbox.
 //!
-//! INVARIANT: messages from outside are read on a separate connection. The broker accepts some headers that
-//! its client cannot parse, and such a header closes the connection at every delivery. The message is then
-//! found by its raw bytes and removed.
+//! INVARIANT: external messages are read on a separate connection. The broker accepts some headers that the NATS
+//! client cannot parse, and such a header closes the connection on every delivery. The offending message is then
+//! located by its raw bytes and removed.
 
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ use crate::{
 const NO_MESSAGE: u16 = 10037;
 const NO_SEQUENCE: u16 = 10043;
 
-/// The most messages to search after a lost connection. One consumer can hold this many unacknowledged
+/// The maximum number of messages to scan after a lost connection. Equal to one consumer's limit of unacknowledged
 /// messages.
 const LOOKED_AT_MAX: u64 = 10_000;
 
@@ -47,7 +47,7 @@ pub struct Inbox {
 #[derive(Debug)]
 pub struct Unread {
     pub sequence: u64,
-    /// Contains the headers as one text, under the name `headers`.
+    /// The message, with its whole header block as a single string under the name `headers`.
     pub raw: Raw,
 }
 
@@ -57,8 +57,7 @@ pub struct Losses {
 }
 
 impl Losses {
-    /// Waits until the connection was lost and is restored. Returns true if it will never be restored. Safe
-    /// to cancel.
+    /// Waits until the connection is lost and restored. Returns `true` if it is closed permanently. Cancel-safe.
     pub async fn next(&mut self) -> bool {
         tokio::select! {
             () = self.reconnections.next() => false,
@@ -81,12 +80,12 @@ impl Inbox {
         })
     }
 
-    /// Returns true if this broker requires passwords. Only then does the subject prove who sent a message.
+    /// Returns `true` if the broker requires authentication. Only then does a subject identify the sender.
     pub fn has_users(&self) -> bool {
         self.journal.has_users()
     }
 
-    /// The waiting messages. Each is delivered again until it is acknowledged. `prefetch` is the number
+    /// Consumes the pending messages. Each is redelivered until it is acknowledged. `prefetch` is the number
     /// buffered in this process.
     pub async fn letters(
         &self,
@@ -98,7 +97,7 @@ impl Inbox {
         self.journal.consume(spec).await
     }
 
-    /// Reports each loss of the connection from now on.
+    /// Subscribes to future connection losses.
     pub fn losses(&self) -> Losses {
         let link = self.journal.link.clone();
         Losses {
@@ -107,11 +106,11 @@ impl Inbox {
         }
     }
 
-    /// Finds delivered, unacknowledged messages that no client can parse. The broker's API returns them in
-    /// base64, which is safe to read.
+    /// Finds delivered, unacknowledged messages that clients cannot parse. The broker's API returns them in base64,
+    /// so they are safe to read.
     pub async fn unread(&self) -> Result<Vec<Unread>, Unavailable> {
         let looked = self.look().await;
-        looked.map_err(|error| Unavailable::new("look through the inbox", error))
+        looked.map_err(|error| Unavailable::new("scan the inbox", error))
     }
 
     async fn look(&self) -> Result<Vec<Unread>, CallError> {
@@ -131,7 +130,7 @@ impl Inbox {
             .consumer(&self.stream, &consumer, READ_PATIENCE)
             .await?;
         let Some(info): Option<Info> = info else {
-            // The consumer does not exist, so no message was delivered yet.
+            // The consumer does not exist, so nothing has been delivered yet.
             return Ok(Vec::new());
         };
         if info.num_ack_pending == 0 {
@@ -168,9 +167,9 @@ impl Inbox {
         Ok(unread)
     }
 
-    /// Stores a refusal with its reason. Storing it twice has no further effect.
+    /// Stores a rejection with its reason. Idempotent.
     pub async fn keep(&self, refusal: &Refusal) -> Result<(), Unavailable> {
-        let doing = "keep what was refused";
+        let doing = "store a rejected message";
         let payload =
             serde_json::to_vec(refusal).map_err(|error| Unavailable::new(doing, error))?;
         let link = &self.journal.link;
@@ -192,7 +191,7 @@ impl Inbox {
             Ok(_) => Ok(()),
             // The message was already deleted.
             Err(error) if matches!(error.api_code(), Some(NO_SEQUENCE | NO_MESSAGE)) => Ok(()),
-            Err(error) => Err(Unavailable::new("take a message out of the inbox", error)),
+            Err(error) => Err(Unavailable::new("delete a message from the inbox", error)),
         }
     }
 
@@ -201,7 +200,7 @@ impl Inbox {
     }
 }
 
-/// The refused messages, for operators.
+/// Operator access to rejected messages.
 pub struct Refusals {
     link: Link,
 }
@@ -213,15 +212,15 @@ impl Refusals {
         })
     }
 
-    /// The refusals of a workspace after a sequence in the stream of refusals, oldest first. Each comes with
-    /// its sequence.
+    /// Lists a workspace's rejections after a sequence in the rejection stream, oldest first, each with its
+    /// sequence.
     pub async fn of(
         &self,
         workspace: &WorkspaceId,
         after: u64,
         max: usize,
     ) -> Result<Vec<(u64, Refusal)>, Unavailable> {
-        let doing = "read what was refused";
+        let doing = "read rejected messages";
         let filter = refused_filter(workspace);
         let mut found = Vec::new();
         let mut next = after + 1;
@@ -290,8 +289,8 @@ async fn stored(link: &Link, stream: &str, request: Value) -> Result<Option<Stor
     }
 }
 
-/// Returns true if every client can parse a block of headers. Each line must have a name in visible ASCII, a
-/// colon, and a value in UTF-8 without control characters.
+/// Returns `true` if every client can parse a header block. Each line must have a visible ASCII name, a colon, and
+/// a UTF-8 value without control characters.
 fn is_readable(block: &[u8]) -> bool {
     if block.is_empty() {
         return true;
@@ -299,7 +298,7 @@ fn is_readable(block: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(block) else {
         return false;
     };
-    // A tab counts as white space, and a line that begins with white space continues the line before.
+    // A tab counts as whitespace, and a line that starts with whitespace continues the previous line.
     let is_odd = |letter: char| letter.is_control() && letter != '\t';
     let is_continued = |line: &str| line.starts_with([' ', '\t']) && !line.contains(is_odd);
     let mut lines = text.split("\r\n");

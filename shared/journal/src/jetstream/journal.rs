@@ -1,4 +1,4 @@
-//! The log as seen by one process: its connection, and what it knows of the broker.
+//! One process's handle to the log: its connection and the broker's known capabilities.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,22 +20,22 @@ use super::{
 };
 use crate::{Unavailable, archive::WindowSize, broker::Durability, layout::StreamCount};
 
-/// The limit for pending answers to this process, in pages. The broker closes a connection on which 64 MiB
-/// wait, and each process reads many histories at once.
+/// The limit on in-flight read responses for this process, in pages. The broker closes a connection with 64 MiB of
+/// pending data, and each process reads many histories concurrently.
 pub(super) const PAGES_AT_ONCE: u32 = 64;
 
-/// The log as seen by one process. It reconnects for as long as it exists.
+/// One process's handle to the log. It reconnects automatically until dropped.
 pub struct JetStreamJournal {
     pub(super) link: Link,
     pub(super) count: StreamCount,
     pub(super) window: WindowSize,
     pub(super) append_deadline: Duration,
-    /// Present if appends are gathered.
+    /// The group commit queues, if group commit is enabled.
     pub(super) groups: Option<Arc<Groups>>,
-    /// True if the events of one decision may be sent as one pipeline.
+    /// Whether the events of one decision may be sent as a pipeline.
     pub(super) pipelines: bool,
     pub(super) stores_budgets: bool,
-    /// Permits for pending answers to reads.
+    /// Permits for in-flight read responses.
     pub(super) reading: Arc<Semaphore>,
     pub(super) time: Arc<BrokerTime>,
     pub(super) outside: Arc<Outside>,
@@ -59,8 +59,8 @@ impl JetStreamJournal {
                 if let Some(version) = forgetful {
                     tracing::warn!(
                         version,
-                        "durability `disk` needs nats-server 2.15 or newer on each server: this one may lose \
-                         acknowledged events in a power cut, for all its fsyncs"
+                        "durability `disk` requires nats-server 2.15 or newer on every server: this version \
+                         may lose acknowledged events on power loss despite fsync"
                     );
                 }
                 let streams = options.streams.streams();
@@ -94,15 +94,15 @@ pub(super) struct Ends {
 /// The size of a stream.
 #[derive(Debug, Clone, Copy, Deserialize)]
 pub struct Size {
-    /// The last sequence, which is the number of events ever stored.
+    /// The last sequence, which equals the number of events ever stored.
     pub last_seq: u64,
-    /// The number of live events, and their bytes on disk.
+    /// The number of live events.
     pub messages: u64,
     pub bytes: u64,
 }
 
 impl JetStreamJournal {
-    /// Reads the ends of a stream from its leader.
+    /// Reads the first and last sequence of a stream from its leader.
     pub(super) async fn ends_of(&self, stream: StreamId) -> Result<Ends, Unavailable> {
         #[derive(Deserialize)]
         struct Info {
@@ -114,8 +114,9 @@ impl JetStreamJournal {
             .link
             .api_patiently(&operation, &Value::Null, READ_PATIENCE)
             .await;
-        info.map(|info| info.state)
-            .map_err(|error| Unavailable::new(format!("ask for the end of `{name}`"), error))
+        info.map(|info| info.state).map_err(|error| {
+            Unavailable::new(format!("query the last sequence of `{name}`"), error)
+        })
     }
 
     pub async fn size(&self, stream: StreamId) -> Result<Size, Unavailable> {
@@ -130,19 +131,19 @@ impl JetStreamJournal {
             .await;
         match info {
             Ok(Info { state }) => Ok(state),
-            Err(error) => Err(Unavailable::new("ask for the size of a stream", error)),
+            Err(error) => Err(Unavailable::new("query the size of a stream", error)),
         }
     }
 
-    /// Calls `tell` for each group of appends with its number of events and its outcome, for metrics. Only
-    /// the first call of this function has an effect.
+    /// Registers `tell` to receive the event count and outcome of each group commit, for metrics. Only the first
+    /// registration takes effect.
     pub fn tell_of_groups(&self, tell: impl Fn(u32, Fate) + Send + Sync + 'static) {
         if let Some(groups) = &self.groups {
             let _ = groups.observer.set(Box::new(tell));
         }
     }
 
-    /// Returns true if this broker requires a password, so that it can tell its users apart.
+    /// Returns `true` if the broker requires authentication and can therefore distinguish its users.
     pub fn has_users(&self) -> bool {
         self.link.client.server_info().auth_required
     }

@@ -1,4 +1,4 @@
-//! The connection to the broker. Its requests detect a lost connection and a missing permission.
+//! The broker connection. Its requests detect connection loss and missing permissions.
 
 use std::{
     future::pending,
@@ -26,26 +26,25 @@ use super::{
     replies::{LAST_ANSWERED, PendingReply, Replies},
 };
 
-/// The silence after which the client pings the broker. After two unanswered pings the client closes the
-/// connection, 9 s after the broker was last heard. Without pings, the loss of a host would go unnoticed
-/// until TCP gives up after 15 minutes, because a host that vanishes refuses nothing.
+/// The idle time after which the client pings the broker. After two missed pings, 9 s after the last data from the
+/// broker, the client closes the connection. Without pings, a lost host would go unnoticed until the 15-minute TCP
+/// timeout, because it sends no reset.
 const PING_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The time limit for connecting to one address, including TLS. The next address is tried after it. If a name
-/// resolves to several addresses, they are tried one by one.
+/// The timeout for connecting to one address, including TLS, before trying the next. If a name resolves to several
+/// addresses, they are tried in order.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The longest pause between two attempts to reconnect. It limits how long a restarted broker waits for its
-/// clients.
+/// The maximum delay between reconnection attempts. It bounds how long a restarted broker waits for its clients.
 const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(500);
 
-/// The message limit for a subscription that must end now. The client keeps receiving up to this limit. The
-/// broker cannot parse numbers of more than nine digits. It ignores this one, and so ends the subscription at
-/// once. A broker that could parse it would keep sending until the client drops the subscription.
+/// The message limit used to end a subscription immediately. The client keeps receiving up to this limit, but the
+/// broker cannot parse numbers longer than nine digits, so it ignores the limit and unsubscribes at once. A broker
+/// that could parse it would keep sending until the client drops the subscription.
 const AT_ONCE: u64 = u64::MAX;
 
-/// The number of messages that a subscription buffers. It is larger than the number that the broker sends
-/// ahead of an answer (flow control stops it at 32 MiB).
+/// The number of messages that a subscription buffers. This exceeds what the broker sends without a flow control
+/// response (at most 32 MiB).
 pub(super) const SUBSCRIPTION_MESSAGES: usize = 65_536;
 
 #[derive(Clone)]
@@ -87,7 +86,7 @@ impl Link {
             });
         if let (Some(user), Some(password)) = (&options.user, &options.password) {
             broker = if is_jwt_credentials(password) {
-                // The parser needs the final line break, which callers trim.
+                // The parser needs the trailing newline, which callers trim.
                 broker.credentials(&format!("{password}\n"))?
             } else {
                 broker.user_and_password(user.clone(), password.clone())
@@ -108,8 +107,8 @@ impl Link {
             .map(str::parse)
             .collect::<Result<Vec<ServerAddr>, _>>()?;
         let client = broker.connect(addresses).await?;
-        // The client reports this first connection a moment later. Without waiting, the first request would
-        // take it for a reconnection.
+        // The client reports the initial connection slightly later. Wait for it, or the first request would
+        // mistake it for a reconnection.
         let mut epoch_receiver = epoch_receiver;
         let _ = timeout(TRY_TIMEOUT, epoch_receiver.changed()).await;
         Ok(Self {
@@ -131,24 +130,24 @@ impl Link {
     pub async fn reconnected(&self, epoch: u64) {
         let mut now = self.epoch.clone();
         if now.wait_for(|now| *now != epoch).await.is_err() {
-            // The client has ended and will not reconnect.
+            // The client has shut down and will not reconnect.
             pending::<()>().await;
         }
     }
 
-    /// Returns true if the client itself has ended, so that it will not reconnect. The sender of the epoch is
-    /// dropped with the client.
+    /// Returns `true` if the client has shut down and will not reconnect. The epoch sender is dropped with the
+    /// client.
     pub fn is_gone(&self) -> bool {
         self.epoch.has_changed().is_err()
     }
 
-    /// Waits until the client itself has ended.
+    /// Waits until the client has shut down.
     pub async fn gone(&self) {
         let mut epoch = self.epoch.clone();
         while epoch.changed().await.is_ok() {}
     }
 
-    /// Reports each restored connection from now on.
+    /// Subscribes to future reconnections.
     pub fn reconnections(&self) -> Reconnections {
         let mut epoch = self.epoch.clone();
         epoch.mark_unchanged();
@@ -159,15 +158,15 @@ impl Link {
         self.connected.load(Ordering::Relaxed)
     }
 
-    /// Waits for a lost connection to come back, and returns true if there is a connection.
+    /// Waits up to `patience` for a lost connection to be restored. Returns `true` if connected.
     pub async fn is_connected_within(&self, patience: Duration) -> bool {
         let mut reconnections = self.reconnections();
         self.is_connected() || timeout(patience, reconnections.next()).await.is_ok()
     }
 
-    /// Sends one request. If the error is transient, the caller may send it again. The request fails as soon
-    /// as the connection is lost, because its answer is lost too. Without a connection, this waits for one,
-    /// but does not send the request.
+    /// Sends one request. The caller may retry after a transient error. The request fails as soon as the connection
+    /// is lost, because its response is lost too. If disconnected, this waits for a connection but does not send
+    /// the request.
     pub async fn call(
         &self,
         subject: &str,
@@ -177,7 +176,7 @@ impl Link {
         self.request(subject, headers, payload, TRY_TIMEOUT).await
     }
 
-    /// Like [`Self::call`], for a request that takes the broker long.
+    /// Like [`Self::call`], but with a custom timeout for slow requests.
     pub async fn call_within(
         &self,
         patience: Duration,
@@ -196,14 +195,14 @@ impl Link {
     ) -> Result<Message, CallError> {
         let mut reconnections = self.reconnections();
         if !self.is_connected() {
-            // The client would buffer the request and send it after reconnecting, perhaps long after the
-            // caller gave up and other decisions were made. This can still happen in the short time between
-            // the loss and the client's report of it.
+            // The client would buffer the request and send it after reconnecting, possibly long after the caller
+            // gave up and other decisions were made. This can still happen in the short interval before the client
+            // detects a lost connection.
             self.is_connected_within(TRY_TIMEOUT).await;
             return Err(CallError::Reconnected);
         }
         let refusal = self.refusal.clone();
-        // The `timeout` call below limits the time.
+        // The `timeout` call below enforces the deadline.
         let mut request = Request::new().payload(payload).timeout(None);
         if let Some(headers) = headers {
             request = request.headers(headers);
@@ -244,7 +243,7 @@ impl Link {
         parse_answer(&answer.payload)
     }
 
-    /// Like [`Self::api`], but repeats transient failures until `patience` runs out.
+    /// Like [`Self::api`], but retries transient failures until `patience` elapses.
     pub async fn api_patiently<T: DeserializeOwned>(
         &self,
         operation: &str,
@@ -254,7 +253,7 @@ impl Link {
         patiently(patience, || self.api(operation, request)).await
     }
 
-    /// The state of a durable consumer, or `None` if it was never created.
+    /// Returns the state of a durable consumer, or `None` if it was never created.
     pub async fn consumer<T: DeserializeOwned>(
         &self,
         stream: &str,
@@ -271,17 +270,16 @@ impl Link {
         }
     }
 
-    /// Waits until the broker refuses a message to this subject.
+    /// Waits until the broker rejects a publish to this subject.
     pub async fn refused(&self, subject: &str) -> String {
         refused(self.refusal.clone(), subject).await
     }
 
-    /// Waits until the broker has processed everything that was sent, with a time limit.
+    /// Waits, with a timeout, until the broker has processed everything sent so far.
     ///
-    /// The client's own flush returns as soon as the bytes are written. This function sends a request
-    /// instead. The broker processes a connection's messages in order, so any answer, even a refusal, proves
-    /// that it has processed all earlier messages, and it arrives after everything that the broker had sent
-    /// before.
+    /// The client's own flush returns as soon as the bytes are written, so this function sends a request instead.
+    /// The broker processes a connection's messages in order. Any response, even an error, therefore proves that
+    /// all earlier messages were processed, and it arrives after everything that the broker sent earlier.
     pub async fn flush(&self) -> Result<(), CallError> {
         let question = format!("$JS.API.STREAM.INFO.{}", StreamId::Catalogue.name());
         match self.call(&question, None, Bytes::new()).await {
@@ -290,11 +288,11 @@ impl Link {
         }
     }
 
-    /// Ends a subscription without losing a message. Messages that the broker sent before it processed the
-    /// end can still be read. After them the subscription is finished.
+    /// Ends a subscription without losing messages. Messages that the broker sent before processing the unsubscribe
+    /// can still be read, after which the subscription finishes.
     ///
-    /// The client's own `drain` drops the subscription as soon as the request is written, and loses messages
-    /// that are on the way.
+    /// The client's own `drain` drops the subscription as soon as the request is written, and so loses messages in
+    /// transit.
     pub async fn end(&self, subscriber: &mut Subscriber) -> Result<(), CallError> {
         let failed = |error: UnsubscribeError| CallError::Client(error.to_string());
         subscriber
@@ -308,25 +306,25 @@ impl Link {
 
     pub async fn close(&self) {
         if let Err(error) = self.flush().await {
-            tracing::debug!(%error, "the broker may not have all that was sent last");
+            tracing::debug!(%error, "the broker may not have received the last messages");
         }
         self.leave().await;
     }
 
-    /// Closes the connection, even if the last messages may not have been processed.
+    /// Closes the connection without waiting for the last messages to be processed.
     pub async fn leave(&self) {
         if let Err(error) = self.client.drain().await {
             tracing::debug!(%error, "the connection was closed before it was drained");
         }
     }
 
-    /// Reserves a reply subject for an answer of several messages.
+    /// Reserves a reply subject for a multi-message response.
     pub async fn answer(&self) -> Result<PendingReply, CallError> {
         self.replies.expect(&self.client).await
     }
 
-    /// Opens a subscription for answers or other messages, and returns its subject. `below` is the pattern
-    /// that follows this subject in the messages to receive.
+    /// Subscribes to a new inbox and returns its subject. `below` is the pattern appended to that subject in the
+    /// subscription.
     pub async fn inbox(&self, below: &str) -> Result<(String, Subscriber), CallError> {
         let inbox = self.client.new_inbox();
         match self.client.subscribe(format!("{inbox}{below}")).await {
@@ -335,8 +333,8 @@ impl Link {
         }
     }
 
-    /// Publishes without waiting for an answer. The reply subject, if there is one, may carry parameters for
-    /// the broker. Fails without a connection, so that nothing is sent later than intended.
+    /// Publishes without waiting for a response. The optional reply subject may carry parameters for the broker.
+    /// Fails if disconnected, so that nothing is sent later than intended.
     pub async fn publish(
         &self,
         subject: String,
@@ -375,13 +373,13 @@ pub(super) struct Reconnections(watch::Receiver<u64>);
 impl Reconnections {
     pub async fn next(&mut self) {
         if self.0.changed().await.is_err() {
-            // The client has ended and will not reconnect.
+            // The client has shut down and will not reconnect.
             pending::<()>().await;
         }
     }
 }
 
-/// Waits until the broker refuses a message to this subject.
+/// Waits until the broker rejects a publish to this subject.
 async fn refused(mut refusal: watch::Receiver<String>, subject: &str) -> String {
     refusal.mark_unchanged();
     while refusal.changed().await.is_ok() {
@@ -407,21 +405,18 @@ fn observe(
         }
         Event::Disconnected => {
             connected.store(false, Ordering::Relaxed);
-            tracing::warn!("the connection to the broker is lost; trying to reach it again");
+            tracing::warn!("lost the connection to the broker; reconnecting");
         }
         Event::Closed => connected.store(false, Ordering::Relaxed),
         Event::ServerError(ServerError::Other(text)) => {
-            tracing::warn!(error = text, "the broker objects");
+            tracing::warn!(error = text, "the broker reported an error");
             refusal.send_replace(text);
         }
-        Event::ServerError(error) => tracing::warn!(%error, "the broker objects"),
+        Event::ServerError(error) => tracing::warn!(%error, "the broker reported an error"),
         Event::SlowConsumer(subscription) => {
-            tracing::warn!(
-                subscription,
-                "messages were dropped: they came faster than read"
-            );
+            tracing::warn!(subscription, "slow consumer: messages were dropped");
         }
-        Event::ClientError(error) => tracing::debug!(%error, "the client of the broker says"),
+        Event::ClientError(error) => tracing::debug!(%error, "NATS client error"),
         Event::LameDuckMode | Event::Draining => {}
     }
 }

@@ -1,12 +1,12 @@
-//! Finding out from the broker that a worker has lost its connection.
+//! Detects lost worker connections by querying the broker.
 //!
-//! A worker may answer a request only on the connection that delivered it. If that connection is lost, the
-//! worker cannot answer any more, and the caller is not informed. The broker knows all connections, so this
-//! module asks it, with one request for all waiting callers.
+//! A worker can respond to a request only on the connection that delivered it. If that connection is lost, the
+//! worker cannot respond, and the caller is not notified. The broker tracks all connections, so this module polls
+//! it with one query on behalf of all waiting callers.
 //!
-//! A worker that stops normally first ends its subscriptions and answers its pending requests, so the end of
-//! its connection is no loss. A server that is gone cannot report the connections it lost. Their clients
-//! reconnect to other servers, and only in this case do new connections count as a sign of loss.
+//! A worker that shuts down gracefully first unsubscribes and responds to its pending requests, so its disconnect
+//! does not count as a loss. A server that is down cannot report the connections that it lost. Their clients
+//! reconnect to other servers, so while a server is missing, and only then, new connections also indicate a loss.
 
 use std::{collections::BTreeMap, pin::pin};
 
@@ -21,23 +21,23 @@ use tokio::{
 use super::link::Link;
 use crate::permissions::LISTENERS_QUESTION;
 
-/// The wait for an answer before the broker is asked, and the interval between the following requests. Most
-/// calls are answered sooner and cause no request.
+/// How long a call waits before the broker is polled, and the polling interval. Most calls finish sooner and cause
+/// no polling.
 const ASKED_EVERY: Duration = Duration::from_secs(3);
 
-/// The time that the servers of a cluster have to answer. Each reports its own connections.
+/// How long to wait for the servers of a cluster to respond. Each reports its own connections.
 const TOLD_WITHIN: Duration = Duration::from_millis(500);
 
-/// The pause before a silent broker is asked again, and the pause after a refusal. A broker refuses if its
-/// configuration is older.
+/// The backoff after the broker does not respond, and after it rejects the query. A broker with an older
+/// configuration rejects it.
 const SILENT_FOR: Duration = Duration::from_mins(1);
 const REFUSED_FOR: Duration = Duration::from_hours(1);
 
-/// The time that the clients of a lost server have to reconnect elsewhere.
+/// The time allowed for the clients of a lost server to reconnect elsewhere.
 const BACK_WITHIN: Duration = Duration::from_mins(1);
 
-/// The most connections in one server's answer: connections that serve skills, and connections that ended
-/// recently.
+/// The maximum number of connections in one server's response: open connections that serve skills, and recently
+/// closed connections.
 const OPEN_MAX: u16 = 1024;
 const ENDED_MAX: u16 = 256;
 
@@ -47,22 +47,22 @@ pub(super) struct Listeners(Mutex<KnownConnections>);
 
 #[derive(Default)]
 struct KnownConnections {
-    /// The instant from which the broker may be asked again. `None` before the first request.
+    /// When the broker may next be polled. `None` before the first poll.
     again: Option<Instant>,
-    /// All known servers, each with the instant since which it is silent.
+    /// All known servers, each with the time since which it has not responded.
     servers: BTreeMap<String, Option<Instant>>,
     connections: Vec<Change>,
 }
 
-/// The latest change of a connection: its start or its end.
+/// The most recent state change of a connection: opened or closed.
 struct Change {
     at: Instant,
     is_end: bool,
-    /// The subjects served on this connection, now or until it ended.
+    /// The subjects that this connection serves, or served until it closed.
     subjects: Vec<String>,
 }
 
-/// The answer of one server.
+/// One server's response.
 #[derive(Deserialize)]
 struct ConnectionReport {
     server: Server,
@@ -105,8 +105,8 @@ impl Listeners {
     async fn has_lost(&self, link: &Link, subject: &str, since: Instant) -> bool {
         let mut known = self.0.lock().await;
         if known.again.is_none_or(|again| again <= Instant::now()) && link.is_connected() {
-            // If this future is dropped during the request, the state is unchanged, and the next waiting
-            // caller asks again.
+            // If this future is dropped during the request, the state is unchanged and the next waiting caller
+            // polls again.
             let (pause, heard) = ask(link).await;
             known.again = Some(Instant::now() + pause);
             if !heard.is_empty() {
@@ -137,7 +137,7 @@ impl KnownConnections {
             self.servers.insert(server.id, None);
             self.connections
                 .extend(data.connections.into_iter().map(|it| {
-                    // The broker's clock gives the age of the change, and the local clock gives the instant.
+                    // Compute the age of the change on the broker's clock, then convert it to a local instant.
                     let ago = data.now.since_ms(it.stop.unwrap_or(it.start));
                     let at = came.checked_sub(Duration::from_millis(ago));
                     Change {
@@ -153,7 +153,7 @@ impl KnownConnections {
     }
 }
 
-/// Returns each server's answer with its time of arrival, and the pause before the next request.
+/// Polls the servers. Returns the delay before the next poll, and each response with its arrival time.
 async fn ask(link: &Link) -> (Duration, Vec<(ConnectionReport, Instant)>) {
     let mut heard = Vec::new();
     let Ok(mut answers) = link.answer().await else {
@@ -162,7 +162,7 @@ async fn ask(link: &Link) -> (Duration, Vec<(ConnectionReport, Instant)>) {
     let served = format!("{SKILL_ROOT}.>");
     let questions = [
         json!({ "filter_subject": served, "subscriptions": true, "limit": OPEN_MAX }),
-        // The second request is for connections that have ended.
+        // The second query lists closed connections.
         json!({ "state": 1, "sort": "stop", "subscriptions": true, "limit": ENDED_MAX }),
     ];
     for question in questions.iter().map(Value::to_string) {

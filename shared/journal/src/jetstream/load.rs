@@ -1,4 +1,4 @@
-//! Loading an aggregate.
+//! Loads the events of an aggregate.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -27,11 +27,11 @@ use crate::{
     stored::{Entry, Kept, Raw},
 };
 
-/// The number of versions per request for an aggregate that is too large for one answer (1,024 subjects).
+/// The number of versions per request for an aggregate that exceeds the limit of one response (1,024 subjects).
 const PAGE: u64 = 500;
 
-/// The highest version for which all earlier versions are requested by name. Most aggregates are shorter than
-/// this when another process continues them.
+/// The highest version for which all earlier versions are requested individually by subject. Most aggregates are
+/// shorter than this when another process picks them up.
 const ASKED_BY_VERSION_MAX: u64 = 16;
 
 impl JetStreamJournal {
@@ -45,8 +45,8 @@ impl JetStreamJournal {
         self.checked(aggregate, stream, stored).await
     }
 
-    /// Requests the earlier events by version. The broker then does not resend the event that the caller
-    /// already has.
+    /// Loads the events before `version`. They are requested by version so that the broker does not resend the
+    /// event that the caller already has.
     pub(super) async fn events_before(
         &self,
         aggregate: &AggregateId,
@@ -92,8 +92,8 @@ impl JetStreamJournal {
         Ok(events)
     }
 
-    /// Reads from both tiers. The live stream comes first, because an event is archived before it leaves that
-    /// stream.
+    /// Reads from the live stream and the archive, in that order, because events are archived before they are
+    /// purged.
     async fn stored_of(
         &self,
         aggregate: &AggregateId,
@@ -126,8 +126,7 @@ impl JetStreamJournal {
                 aggregate: aggregate.clone(),
                 fault,
             })?;
-            // Events may have been purged during the read, so it is repeated. A gap that is a real fault
-            // remains.
+            // Events may have been purged during the read, so retry. A gap caused by real corruption will persist.
             if is_whole && gap(&all) == Gap::Hole && begun.elapsed() < READ_PATIENCE {
                 pause.wait().await;
                 continue;
@@ -136,7 +135,7 @@ impl JetStreamJournal {
         }
     }
 
-    /// The events that follow `after`, up to the size of a page.
+    /// Reads up to one page of events that follow `after`.
     pub(super) async fn page_of(
         &self,
         aggregate: &AggregateId,
@@ -152,7 +151,7 @@ impl JetStreamJournal {
         let (messages, complete) = match answer.await.map_err(unavailable)? {
             Batch::Messages { messages, complete } => (messages, complete),
             Batch::TooMany => {
-                let error = CallError::Answer("one page is too large".to_owned());
+                let error = CallError::Answer("a page exceeds the response limit".to_owned());
                 return Err(unavailable(error).into());
             }
         };
@@ -166,7 +165,7 @@ impl JetStreamJournal {
         if begins.is_some_and(|begins| begins != due) {
             reached = Reached::Elsewhere { last: begins };
         } else if stored.is_empty() || (complete && stored.len() < PAGE_EVENTS_MAX) {
-            // In all other cases more events may follow, and the next page finds them.
+            // In all other cases more events may follow, and the next page will return them.
             reached = self.complete(aggregate, after, &mut stored).await?;
         }
         if let Reached::Elsewhere { last } = reached {
@@ -213,8 +212,8 @@ impl JetStreamJournal {
         Ok(Page { events, is_last })
     }
 
-    /// Adds events of the page that the leader has and the replica lacks. Returns how far the page then
-    /// reaches.
+    /// Adds the page's events that the leader has but the replica is missing. Returns how far the page then
+    /// extends.
     async fn complete(
         &self,
         aggregate: &AggregateId,
@@ -228,7 +227,7 @@ impl JetStreamJournal {
         };
         let version = |raw: &Raw| version_of(&raw.subject);
         let Some(last) = version(&head) else {
-            // This version does not know the subject. Decoding will report the error.
+            // This version does not recognize the subject. Decoding will report the error.
             stored.insert(sequence, head);
             return Ok(Reached::All);
         };
@@ -247,7 +246,7 @@ impl JetStreamJournal {
         if stored.is_empty()
             && let Some(after) = after.filter(|after| after.version == last)
         {
-            // No later event exists whose chained hash would reveal a fork.
+            // There is no later event whose chained hash would reveal a fork.
             let head = self.entry(Position { stream, sequence }, head).await?;
             let events = decoded(vec![head])?;
             let checked = check_head(after, events.last().map(|(_, event)| event));
@@ -264,8 +263,9 @@ impl JetStreamJournal {
             }
             let filter = aggregate.version_filter(missing);
             let found = patiently(READ_PATIENCE, || self.last_message(&name, &filter)).await;
-            let found =
-                found.map_err(|error| Unavailable::new(format!("confirm `{aggregate}`"), error))?;
+            let found = found.map_err(|error| {
+                Unavailable::new(format!("confirm `{aggregate}` with the leader"), error)
+            })?;
             let Some((sequence, raw)) = found else {
                 if missing == versions.start {
                     return Ok(Reached::Elsewhere { last: Some(last) });
@@ -282,7 +282,7 @@ impl JetStreamJournal {
         })
     }
 
-    /// The live events of an aggregate by sequence, from any replica.
+    /// Reads the live events of an aggregate from any replica, keyed by sequence.
     async fn nearest(
         &self,
         aggregate: &AggregateId,
@@ -302,8 +302,8 @@ impl JetStreamJournal {
         }
     }
 
-    /// Reads the events after those in `all`, in answers of limited size. The broker closes a connection when
-    /// too much data waits for it.
+    /// Reads the events after those in `all`, in size-limited responses. The broker closes a connection that has
+    /// too much pending data.
     async fn by_pages(
         &self,
         aggregate: &AggregateId,
@@ -321,7 +321,9 @@ impl JetStreamJournal {
                 .collect();
             let answer = self.newest_within(stream, &filters, PAGE_BYTES).await?;
             let Batch::Messages { messages, complete } = answer else {
-                return Err(CallError::Answer("one page is too large".to_owned()));
+                return Err(CallError::Answer(
+                    "a page exceeds the response limit".to_owned(),
+                ));
             };
             let page: BTreeMap<u64, Raw> = by_sequence(messages).collect();
             let reached = page.values().filter_map(|raw| version_of(&raw.subject));
@@ -329,10 +331,10 @@ impl JetStreamJournal {
             all.extend(page);
             next = match reached {
                 Some(reached) if complete && reached + 1 < next + PAGE => return Ok(all),
-                // A truncated answer still holds the first versions of its page, because it is sorted by
-                // sequence, as the versions are.
+                // A truncated response still contains the first versions of its page, because sequence order
+                // matches version order.
                 Some(reached) => reached + 1,
-                // The first versions may be purged.
+                // The first versions may have been purged.
                 None if next == 1 => match self.first_version(aggregate, stream).await? {
                     Some(first) if first > PAGE => first,
                     Some(_) | None => return Ok(all),
@@ -342,7 +344,7 @@ impl JetStreamJournal {
         }
     }
 
-    /// The first live version of an aggregate, according to the leader.
+    /// Returns the first live version of an aggregate, according to the leader.
     async fn first_version(
         &self,
         aggregate: &AggregateId,
@@ -353,8 +355,8 @@ impl JetStreamJournal {
         Ok(found.and_then(|found| version_of(&found.raw.subject)))
     }
 
-    /// Adds events that the leader has and the replica lacks. Returns true if the leader has no live event of
-    /// the aggregate.
+    /// Adds the events that the leader has but the replica is missing. Returns `true` if the leader has no live
+    /// events for the aggregate.
     async fn confirm(
         &self,
         aggregate: &AggregateId,
@@ -366,7 +368,7 @@ impl JetStreamJournal {
         };
         let version = |raw: &Raw| version_of(&raw.subject);
         let Some(last) = version(&head) else {
-            // This version does not know the subject. Decoding will report the error.
+            // This version does not recognize the subject. Decoding will report the error.
             stored.insert(sequence, head);
             return Ok(false);
         };
@@ -380,9 +382,10 @@ impl JetStreamJournal {
             });
         }
         let name = stream.name();
-        let unavailable = |error| Unavailable::new(format!("confirm `{aggregate}`"), error);
+        let unavailable =
+            |error| Unavailable::new(format!("confirm `{aggregate}` with the leader"), error);
         if stored.is_empty() && last > 1 {
-            // Starts at the first live version, instead of requesting each purged one.
+            // Start at the first live version instead of requesting each purged one.
             let first = self.first_version(aggregate, &name).await;
             let first = first.map_err(unavailable)?.unwrap_or(last);
             reached = first.saturating_sub(1);
@@ -404,7 +407,7 @@ impl JetStreamJournal {
         let (name, filter) = (stream.name(), aggregate.filter());
         patiently(READ_PATIENCE, || self.last_message(&name, &filter))
             .await
-            .map_err(|error| Unavailable::new(format!("ask for the head of `{aggregate}`"), error))
+            .map_err(|error| Unavailable::new(format!("read the head of `{aggregate}`"), error))
     }
 
     pub(super) async fn head_of(
@@ -457,7 +460,7 @@ impl JetStreamJournal {
         if head.is_none() && is_archived(stream) {
             let archived = self.archived_head(aggregate).await;
             head = archived.map_err(|error| {
-                Unavailable::new(format!("ask for the head of `{aggregate}`"), error)
+                Unavailable::new(format!("read the head of `{aggregate}`"), error)
             })?;
         }
         let Some((sequence, raw)) = head else {
@@ -469,7 +472,7 @@ impl JetStreamJournal {
     }
 }
 
-/// The extent of a page after reading.
+/// How far a page extends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Reached {
     /// More events may follow.
@@ -480,7 +483,7 @@ enum Reached {
     Elsewhere { last: Option<u64> },
 }
 
-/// The first irregularity in a history whose versions should count from 1 in the order of sequences.
+/// The first anomaly in a history, whose versions should be consecutive from 1 in sequence order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Gap {
     None,
@@ -505,11 +508,11 @@ fn gap(stored: &BTreeMap<u64, Raw>) -> Gap {
 }
 
 fn behind(aggregate: &AggregateId) -> Unavailable {
-    let detail = "the leader has nothing of what a replica has";
-    Unavailable::new(format!("confirm `{aggregate}`"), detail)
+    let detail = "a replica has events that the leader does not have";
+    Unavailable::new(format!("confirm `{aggregate}` with the leader"), detail)
 }
 
-/// The versions of the page after an event.
+/// Returns the range of versions in the page after `head`.
 fn versions_after(head: Option<&Head>) -> Range<u64> {
     let first = head.map_or(1, |head| head.version + 1);
     first..first + PAGE_EVENTS_MAX as u64

@@ -1,16 +1,15 @@
-//! Consumers that are missing, which the state of the journal reports.
+//! Tracks missing consumers for the journal's health status.
 
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
 };
 
-/// The number of consumers that are missing and must be created again, for all consumptions of this journal.
+/// The number of this journal's consumers that are missing and must be recreated.
 #[derive(Clone, Default)]
 pub(super) struct Missing(Arc<AtomicUsize>);
 
-/// A missing consumer. It is counted until this value is dropped, when the consumer exists again or is no
-/// longer needed.
+/// A guard that counts one missing consumer. Drop it once the consumer exists again or is not needed.
 pub(super) struct One(Missing);
 
 impl Missing {

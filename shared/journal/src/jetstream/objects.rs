@@ -1,5 +1,5 @@
-//! Objects stored under their digest, split into pieces of one message each: `cp.object.<sha256>.<piece>`.
-//! Each subject is written only once, so storing an object again adds only the missing pieces.
+//! Content-addressed objects, split into pieces of one message each: `cp.object.<sha256>.<piece>`. Each subject is
+//! write-once, so storing an object again adds only the missing pieces.
 
 use bytes::{Bytes, BytesMut};
 use contracts::canonical::Digest;
@@ -35,8 +35,8 @@ impl JetStreamJournal {
             was_there |= stored.await?.is_none();
         }
         if was_there {
-            // The broker gives the same refusal for a full disk. Another writer may also have stored other
-            // bytes there.
+            // Verify the object. The broker returns the same error for a full disk, and another writer may have
+            // stored different bytes.
             self.get(&digest).await?;
         }
         Ok(digest)
@@ -56,7 +56,7 @@ impl JetStreamJournal {
     }
 
     async fn pieces_nearby(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
-        /// The number of pieces per request: 8 MiB.
+        /// The number of pieces per request, totaling 8 MiB.
         const PAGE: usize = 16;
         let mut bytes = BytesMut::new();
         let mut next = 0;
@@ -68,8 +68,7 @@ impl JetStreamJournal {
                 return Ok(bytes.freeze());
             };
             let received = messages.len();
-            // Pieces that were missing and added later have later sequences, so the order of sequences is not
-            // enough.
+            // Sort by subject, because pieces that were filled in later have higher sequences.
             messages.sort_by_cached_key(|found| found.raw.subject.clone());
             for Kept { raw, .. } in messages {
                 bytes.extend_from_slice(&raw.payload);
@@ -98,7 +97,7 @@ impl JetStreamJournal {
     }
 }
 
-/// The piece's number has four digits, so that subjects sort in the order of the pieces.
+/// Returns the subject of a piece. The index is padded to four digits so that subjects sort in piece order.
 fn piece_subject(digest: &Digest, index: usize) -> String {
     format!("cp.object.{digest}.{index:04}")
 }

@@ -1,22 +1,22 @@
-//! The options of a connection to the broker.
+//! Broker connection options.
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use crate::{broker::Durability, layout::StreamCount};
 
-/// The time limit for an append. It is longer than the 4 to 9 s that a leader election takes. A split
-/// election takes as long again, and the append then ends with an unknown result.
+/// The timeout for an append. It is longer than the 4 to 9 s of a leader election. A split vote doubles the
+/// election time, in which case the append ends with an unknown outcome.
 const APPEND_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Returns true if a password file contains a user JWT and its seed (a `.creds` file) instead of a password.
+/// Returns `true` if a password file contains a user JWT and its seed (a `.creds` file) instead of a password.
 pub fn is_jwt_credentials(secret: &str) -> bool {
     secret.contains("BEGIN NATS USER JWT")
 }
 
-/// The address of the broker, and the user to connect as.
+/// The broker address and the user to connect as.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ConnectOptions {
-    /// The address of the broker, or several addresses separated by commas.
+    /// One or more comma-separated broker URLs.
     pub url: String,
     pub user: Option<String>,
     /// A password, or the content of a `.creds` file.
@@ -27,31 +27,31 @@ pub struct ConnectOptions {
     /// The prefix of reply subjects. The broker lets a user subscribe only to its own prefix.
     pub inbox_prefix: String,
     pub streams: StreamCount,
-    /// The durability that the broker is configured for. If every append is fsynced, appends are gathered.
+    /// The durability mode that the broker is configured with. If every append is fsynced, group commit is used.
     pub durability: Durability,
-    /// The longest time that an append is retried before it ends with an unknown result.
+    /// How long an append is retried before it ends with an unknown outcome.
     pub append_deadline: Duration,
 }
 
-/// TLS settings, all files in PEM. The files are read again for each connection, so they can be replaced at
-/// any time.
+/// TLS settings. All files are in PEM format. They are reloaded for each connection, so they can be rotated at any
+/// time.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BrokerTls {
-    /// The authorities that sign the broker's certificate. Default: the machine's authorities.
+    /// The CA certificates used to verify the broker. Defaults to the system trust store.
     pub ca_file: Option<PathBuf>,
     /// A certificate and its key, for a broker that requires client certificates.
     pub client: Option<(PathBuf, PathBuf)>,
 }
 
 impl ConnectOptions {
-    /// Returns true if unencrypted connections are refused. One `tls://` address or one TLS file is enough.
+    /// Returns `true` if TLS is required, which is the case if any address uses `tls://` or any TLS file is set.
     pub fn requires_tls(&self) -> bool {
         let mut addresses = self.url.split(',').map(str::trim);
         addresses.any(|url| url.starts_with("tls://")) || self.tls != BrokerTls::default()
     }
 
-    /// Options without credentials. The inbox prefix is `_INBOX_<name>`, which matches the permissions of the
-    /// user with that name.
+    /// Creates options without credentials. The inbox prefix is `_INBOX_<name>`, which matches the permissions of
+    /// the user with that name.
     pub fn new(url: impl Into<String>, name: impl Into<String>) -> Self {
         let name = name.into();
         Self {
@@ -67,7 +67,7 @@ impl ConnectOptions {
         }
     }
 
-    /// Returns true if the password would be sent unencrypted to another machine.
+    /// Returns `true` if the password would be sent unencrypted to another host.
     pub fn exposes_password(&self) -> bool {
         let is_elsewhere = |url: &str| {
             let address = url.split_once("://").map_or(url, |(_, address)| address);

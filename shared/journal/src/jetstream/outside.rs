@@ -1,9 +1,9 @@
 //! A connection for requests to other processes, separate from the log's connection.
 //!
-//! INVARIANT: an answer can contain data that the client cannot parse, such as a header with a lone carriage
-//! return. This closes the connection, and it must not close the log's connection. The connection here is
-//! opened at the first request, and opened again after it has ended. Requests that were pending on it can be
-//! repeated on a connection of their own, where no other answer can interfere.
+//! INVARIANT: a malformed response must not close the log's connection. A response can contain data that the client
+//! cannot parse, such as a header with a lone carriage return, and that closes the connection. This connection is
+//! opened on the first request and reopened after it closes. Requests that were pending on it can be retried on a
+//! dedicated connection, where no other response can interfere.
 
 use tokio::sync::Mutex;
 
@@ -42,9 +42,9 @@ impl Outside {
         serve::request(&link, request).await
     }
 
-    /// Waits until an answer may have been lost, because this side or the other side lost its connection.
+    /// Waits until a response may have been lost because either side lost its connection.
     pub async fn answer_lost(&self, subject: &str) {
-        // If an answer has closed the connection, this opens a new one.
+        // If a response closed the connection, this opens a new one.
         while let Ok(link) = self.link().await {
             let mut reconnections = link.reconnections();
             if !link.is_connected() {
@@ -74,13 +74,13 @@ impl Outside {
             return Ok(link.clone());
         }
         if current.is_some() {
-            tracing::error!("an answer broke the connection for requests; it is made anew");
+            tracing::error!("a response broke the request connection; reconnecting");
         }
         Ok(current.insert(self.open().await?).clone())
     }
 
     async fn open(&self) -> Result<Link, Unavailable> {
         let link = Link::open(&self.options).await;
-        link.map_err(|error| Unavailable::new("connect for requests", error))
+        link.map_err(|error| Unavailable::new("open a connection for requests", error))
     }
 }

@@ -1,11 +1,11 @@
-//! Sending the events of one decision without waiting for each acknowledgement. This takes one round trip
-//! instead of one for each event.
+//! Sends the events of one decision without waiting for each acknowledgment, so that they take one round trip in
+//! total.
 //!
-//! The broker calls this a fast-ingest batch, and supports it from 2.14 on. It stages nothing: each event is
-//! guarded and stored as usual, and other events may be stored in between.
+//! The broker calls this a fast-ingest batch and supports it since 2.14. Nothing is staged: each event gets the
+//! usual optimistic concurrency check and is stored as usual, and other events may be interleaved.
 //!
-//! INVARIANT: if an event is not stored, none of the later ones is. The broker ends the batch at the first
-//! event that it does not store, whatever the reason, and refuses events that belong to no batch.
+//! INVARIANT: if an event is not stored, neither are any later ones. The broker ends the batch at the first event
+//! that it fails to store for any reason, and rejects events that belong to no open batch.
 
 use serde::Deserialize;
 use tokio::time::timeout;
@@ -16,7 +16,7 @@ use super::{
     link::Link,
 };
 
-/// Sends two or more events, and waits until all are stored.
+/// Sends two or more events and waits until all are stored.
 pub(super) async fn send(link: &Link, events: Vec<Guarded>) -> Result<(), CallError> {
     #[derive(Deserialize)]
     struct Ended {
@@ -28,7 +28,7 @@ pub(super) async fn send(link: &Link, events: Vec<Guarded>) -> Result<(), CallEr
     let count = events.len();
     let sending = async {
         for (number, event) in (1..).zip(events) {
-            // The kind 0 begins the batch, and 2 ends it.
+            // Kind 0 starts the batch, and kind 2 ends it.
             let kind = match number {
                 1 => 0,
                 _ if number == count => 2,

@@ -1,5 +1,5 @@
-//! The state of each service, as far as the broker knows it: whether it is connected, and how much waits for
-//! it. No service is asked.
+//! The status of each service according to the broker: whether it is connected, and the size of its backlog. The
+//! services themselves are not queried.
 
 use std::{collections::BTreeMap, pin::pin, time::Duration};
 
@@ -16,16 +16,16 @@ use crate::{
     presence::Presence,
 };
 
-/// The time that the servers of a cluster have to answer. A single server answers at once.
+/// How long to wait for the servers of a cluster to respond. A single server responds immediately.
 const TOLD_WITHIN: Duration = Duration::from_millis(500);
 
-/// The time limit for all numbers of one service.
+/// The timeout for collecting all counts for one service.
 const COUNTED_WITHIN: Duration = Duration::from_secs(2);
 
-/// Consumers that are asked for at once.
+/// The number of consumers queried concurrently.
 const AT_ONCE: usize = 16;
 
-/// The most connections that are counted on one server.
+/// The maximum number of connections counted per server.
 const CONNECTIONS_MAX: u16 = 1024;
 
 #[derive(Deserialize)]
@@ -67,7 +67,7 @@ impl JetStreamJournal {
         join_all(asked).await.into_iter().collect()
     }
 
-    /// The messages that wait for a service, and those that it is at work on. `None` if it consumes none.
+    /// Counts a service's pending and in-progress messages. Returns `None` if it has no consumers.
     async fn work_of(&self, service: Service) -> Result<Option<(u64, u64)>, CallError> {
         let consumers = on_log().filter(|(of, _, _)| *of == service);
         let consumers: Vec<_> = consumers
@@ -95,7 +95,7 @@ impl JetStreamJournal {
     }
 }
 
-/// The number of connections on which a service receives answers. `None` if the broker does not tell.
+/// Counts the connections on which a service receives responses. Returns `None` if the broker does not report them.
 async fn connections(link: &Link, service: Service) -> Option<u64> {
     let answered_at = format!("{}.>", inbox_prefix(service.as_str()));
     let question: Value = json!({ "filter_subject": answered_at, "limit": CONNECTIONS_MAX });

@@ -1,4 +1,4 @@
-//! Publishing one message to a stream, and the answers that mean a conflict.
+//! Publishes a single message to a stream, and defines the error codes that indicate a conflict.
 
 use bytes::Bytes;
 use serde::Deserialize;
@@ -9,8 +9,9 @@ use super::{
     link::Link,
 };
 
-/// The error codes of a conflict. In order: the guard found another sequence; an append with the same guard
-/// is in process; the subject is taken. The broker also uses the last code for any other failure to store.
+/// The error codes that indicate a conflict. In order: the optimistic concurrency check found a different sequence,
+/// a competing append is in flight, or the subject is taken. The broker also uses the last code for any other
+/// storage failure.
 pub(super) const CONFLICTS: [u16; 3] = [OTHER_SEQUENCE, IN_PROCESS, SUBJECT_TAKEN];
 const OTHER_SEQUENCE: u16 = 10071;
 const IN_PROCESS: u16 = 10164;
@@ -21,7 +22,7 @@ struct Stored {
     seq: u64,
 }
 
-/// Publishes once, waits for the acknowledgement, and returns the sequence.
+/// Publishes once, waits for the acknowledgment and returns the sequence.
 pub(super) async fn publish(
     link: &Link,
     subject: &str,
@@ -29,13 +30,14 @@ pub(super) async fn publish(
     payload: Bytes,
 ) -> Result<u64, CallError> {
     let headers = header_map(headers.iter().copied())
-        .ok_or_else(|| CallError::Client("a header cannot be sent".to_owned()))?;
+        .ok_or_else(|| CallError::Client("invalid message header".to_owned()))?;
     let answer = link.call(subject, Some(headers), payload).await?;
     let stored: Stored = parse_answer(&answer.payload)?;
     Ok(stored.seq)
 }
 
-/// Publishes a timer. If the timer must not replace an armed one, and one is armed, that counts as success.
+/// Publishes a timer. If it must not replace an existing timer and one is already scheduled, that counts as
+/// success.
 pub(super) async fn arm(
     link: &Link,
     subject: &str,
@@ -46,7 +48,7 @@ pub(super) async fn arm(
         Ok(_) => Ok(()),
         Err(error) => match error.api_code() {
             Some(OTHER_SEQUENCE) => Ok(()),
-            // Another timer may or may not be armed, so the call is retried.
+            // It is unknown whether another timer is scheduled, so retry.
             Some(IN_PROCESS) => Err(CallError::Timeout),
             Some(_) | None => Err(error),
         },

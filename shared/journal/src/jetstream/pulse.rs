@@ -1,9 +1,8 @@
-//! Detecting that this process was suspended.
+//! Detects that this process was suspended.
 //!
-//! While a process is suspended, its messages are delivered to another process after some time. They also
-//! stay in the first process's socket, and after the pause it must not treat them as new. A running process
-//! constantly receives data from the broker, at least heartbeats. So a longer silence means that the process
-//! itself was suspended.
+//! While a process is suspended, its messages are eventually redelivered to another process. They also remain in
+//! its socket buffer, and after resuming it must not treat them as fresh. A running process continuously receives
+//! data from the broker, at least heartbeats, so a long gap means that the process itself was suspended.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -14,32 +13,31 @@ pub(super) struct Pulse(Arc<Mutex<Beats>>);
 
 #[derive(Debug, Default)]
 struct Beats {
-    /// `None` until messages are requested for the first time.
+    /// When data last arrived. `None` until messages are first requested.
     last: Option<Instant>,
-    /// The latest silence that was too long, from its first to its last instant.
+    /// The start and end of the most recent excessive gap.
     silence: Option<(Instant, Instant)>,
 }
 
 impl Pulse {
-    /// Starts the measurement when messages are requested, because only then does the broker send data.
+    /// Starts measuring. Call this when messages are requested, because the broker sends no data before then.
     pub fn begins(&self) {
         self.lock().last.get_or_insert_with(Instant::now);
     }
 
-    /// Records that data arrived. If the silence before it was longer than `silent_max`, it counts as a
-    /// pause.
+    /// Records that data arrived. A preceding gap longer than `silent_max` counts as a pause.
     pub fn beat(&self, silent_max: Duration) {
         self.lock().beat(silent_max);
     }
 
-    /// The earliest instant at which a message found just now can have arrived, if no message was waiting at
+    /// Returns the earliest time at which a message found just now can have arrived, given that none was waiting at
     /// `empty_at`.
     pub fn earliest(&self, empty_at: Instant, silent_max: Duration) -> Instant {
         let mut beats = self.lock();
         let now = beats.beat(silent_max);
         match beats.silence {
-            // Messages that arrived before the pause were found before it. Those that arrived during the
-            // pause are found at its end.
+            // Messages that arrived before the pause were read before it. Those that arrived during the pause are
+            // read when it ends.
             Some((began, ended)) if ended >= empty_at && now - ended <= silent_max => {
                 began.max(empty_at)
             }
