@@ -1,4 +1,4 @@
-//! The loop of a worker.
+//! The main loop of a worker.
 
 use std::{collections::HashMap, future::Future, pin::pin, sync::Arc};
 
@@ -15,14 +15,14 @@ use crate::{
     wire::{Accepts, Call, Failure, IDEMPOTENCY_KEY, READS_ONLY, Reply, Request, Response, header},
 };
 
-/// The bounds of a worker's memory and parallelism.
+/// Limits on a worker's memory use and concurrency.
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// The calls in progress at once. More calls wait in the subscription.
+    /// The maximum number of concurrent calls. Additional calls wait in the subscription.
     pub calls_max: usize,
-    /// The answers kept for repeated keys. A key is repeated within minutes or never.
+    /// The maximum number of replies cached for repeated keys. A key is repeated within minutes or never.
     pub answers_max: usize,
-    /// The total size of those answers. Answers over 1 MiB have a separate budget of twice this size.
+    /// The maximum total size of the cached replies. Replies over 1 MiB have a separate limit of twice this size.
     pub answers_bytes_max: usize,
 }
 
@@ -39,15 +39,16 @@ impl Default for Limits {
 /// The queue group that lets several workers share the calls of a skill.
 const QUEUE_GROUP: &str = "worker";
 
-/// The number of large calls that are received at once. More wait in the subscription.
+/// The maximum number of large calls received concurrently. Additional ones wait in the subscription.
 const UPLOADS_MAX: usize = 8;
 
-/// The inbox of the executor's user, which receives the answers to its calls.
+/// The inbox prefix of the executor's user, which receives the replies to its calls.
 const CALLER_INBOX: &str = "_INBOX_executor.";
 
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot connect to `{url}` as `{user}`; check that nats-server runs there and the password"
+    "cannot connect to `{url}` as `{user}`: check that nats-server is running there and that the password \
+     is correct"
 )]
 pub struct ConnectError {
     url: String,
@@ -62,7 +63,7 @@ pub enum ServeError {
         subject: String,
         source: async_nats::SubscribeError,
     },
-    #[error("the broker does not confirm what was sent about `{subject}`")]
+    #[error("the broker did not confirm the messages sent for `{subject}`")]
     Flush { subject: String, source: Unanswered },
     #[error("the connection was closed")]
     Closed,
@@ -77,8 +78,8 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Connects to one address or several, separated by commas. The worker's own user may subscribe to its
-    /// skills and answer, and nothing else.
+    /// Connects to one or more comma-separated addresses. The worker's user is permitted only to subscribe to its
+    /// skills and to reply.
     pub async fn connect(
         url: &str,
         user: &str,
@@ -88,7 +89,7 @@ impl Worker {
         Self::connect_with(url, user, password, limits, Tls::default()).await
     }
 
-    /// Like [`Self::connect`], to a broker that the machine's authorities do not vouch for.
+    /// Like [`Self::connect`], with TLS settings for a broker whose certificate the system does not trust.
     pub async fn connect_with(
         url: &str,
         user: &str,
@@ -109,20 +110,20 @@ impl Worker {
         })
     }
 
-    /// Accepts calls whose reply subject begins with `prefix`, instead of those from the executor's inbox.
+    /// Accepts calls whose reply subject starts with `prefix`, instead of those from the executor's inbox.
     #[must_use]
     pub fn called_from(mut self, prefix: impl Into<String>) -> Self {
         self.caller_inbox = prefix.into();
         self
     }
 
-    /// Returns the means to report progress for calls of the entry point `nats:<name>`.
+    /// Returns a progress reporter for calls to the entry point `nats:<name>`.
     pub fn progress(&self, workspace: &str, name: &str) -> crate::Progress {
         crate::Progress::new(self.link.client.clone(), workspace, name)
     }
 
-    /// Serves the entry point `nats:<name>` of a workspace until `shutdown` is ready, then answers the calls
-    /// that have arrived and returns.
+    /// Serves the entry point `nats:<name>` of a workspace until `shutdown` completes, then finishes the calls
+    /// already received and returns.
     pub async fn serve<H, A>(
         &self,
         workspace: &str,
@@ -138,7 +139,7 @@ impl Worker {
         self.serve_replies(workspace, name, replies, shutdown).await
     }
 
-    /// Like [`Self::serve`], for a handler that may also accept a call and have it reported later.
+    /// Like [`Self::serve`], for a handler that may also accept a call whose result is reported later.
     pub async fn serve_replies<H, A>(
         &self,
         workspace: &str,
@@ -173,12 +174,12 @@ impl Worker {
             subject: subject.clone(),
             caller_inbox: self.caller_inbox.clone(),
         });
-        // This comes first: a worker with only the second subscription does not support large calls.
+        // Subscribe to offers first: a worker with only the call subscription appears not to support large calls.
         let mut offers = self.subscribe(channel.offers()).await?;
         let mut calls = self.subscribe(subject.clone()).await?;
         if let Err(error) = self.link.flush().await {
-            // The client subscribes again as soon as it is connected.
-            tracing::warn!(subject, %error, "no calls may come yet");
+            // The client resubscribes as soon as it reconnects.
+            tracing::warn!(subject, %error, "the subscription is not confirmed yet, so calls may not arrive");
         }
         tracing::info!(subject, "serving");
 
@@ -209,14 +210,14 @@ impl Worker {
             }
         }
 
-        // The broker sends no more calls. The calls it had already sent are still answered.
+        // Stop the broker from sending more calls. Calls that it has already sent are still handled.
         let ended = async {
             self.link.end(&mut calls).await?;
             self.link.end(&mut offers).await
         };
         if let Err(error) = ended.await {
-            tracing::warn!(subject, %error, "calls that were on the way may have no answer");
-            // Without this, reading the subscription below would never end.
+            tracing::warn!(subject, %error, "in-flight calls may not receive a reply");
+            // Otherwise the loop below would read the subscription forever.
             let _ = offers.unsubscribe().await;
         }
         while let Some(message) = calls.next().await {
@@ -234,7 +235,7 @@ impl Worker {
             }
         }
         bench.wait_for_fewer_than(1).await;
-        // After this flush, the connection can be dropped without losing an answer.
+        // After this flush, the connection can be dropped without losing a reply.
         let flushed = self.link.flush().await;
         flushed.map_err(|source| ServeError::Flush {
             subject: subject.clone(),
@@ -256,14 +257,14 @@ impl Worker {
 /// A large call with its reply subject, or `None` if it did not arrive completely.
 type Upload = Option<(Message, Subject)>;
 
-/// The calls in progress and the memory of earlier ones.
+/// The running calls and the cached replies of earlier ones.
 struct Bench<H> {
     channel: Arc<Channel>,
     workspace: String,
     handler: Arc<H>,
     answers: Answers,
     uploads: JoinSet<Upload>,
-    /// Each task returns the encoded answer after a success.
+    /// Each task returns the encoded reply if its call succeeded.
     at_work: JoinSet<Option<Bytes>>,
     keys: HashMap<Id, String>,
 }
@@ -279,7 +280,7 @@ where
         }
     }
 
-    /// Starts to receive a large call, unless its key is known and its body is therefore not needed.
+    /// Starts receiving a large call, unless its key is already known, in which case the body is not needed.
     fn offered(&mut self, offer: Message) {
         let Some(reply_to) = self.channel.caller(&offer, &self.channel.offers()) else {
             return;
@@ -295,7 +296,7 @@ where
                 }
                 Some(Next::Act) | None => match channel.receive(offer, reply_to).await {
                     Ok(call) => return Some(call),
-                    Err(error) => tracing::warn!(%error, "a large call was not received"),
+                    Err(error) => tracing::warn!(%error, "failed to receive a large call"),
                 },
             }
             None
@@ -322,7 +323,8 @@ where
         };
         match self.answers.begin(&call.idempotency_key) {
             Next::Act if call.is_overdue() => {
-                // Any answer might be false: an earlier call with this key may have produced the effect.
+                // Send no reply, because any reply could be wrong: an earlier call with this key may have produced
+                // the effect.
                 let Call {
                     idempotency_key,
                     deadline,
@@ -331,7 +333,8 @@ where
                 tracing::warn!(
                     key = idempotency_key,
                     deadline,
-                    "not begun: nobody waits for it any more, or the clock of this machine is ahead"
+                    "skipping a call whose deadline has passed: the caller has stopped waiting, or this \
+                     machine's clock is ahead"
                 );
                 self.answers.forget(idempotency_key);
             }
@@ -352,7 +355,7 @@ where
                 answer(&channel, reply_to, Reply::InProgress(true).into(), accepts).await;
             }
             Next::Repeat(bytes) => {
-                // A transfer in chunks must not block the loop.
+                // A chunked transfer must not block the loop.
                 self.at_work.spawn(async move {
                     channel.send(reply_to, bytes, accepts).await;
                     None
@@ -373,8 +376,8 @@ where
         let (id, answer) = match ended {
             Ok((id, answer)) => (id, answer),
             Err(error) => {
-                // The call stays unanswered. Its caller times out, which correctly leaves the effect unknown.
-                tracing::error!(%error, "a call broke off");
+                // The call gets no reply. Its caller times out, which correctly leaves the outcome unknown.
+                tracing::error!(%error, "a call handler terminated unexpectedly");
                 (error.id(), None)
             }
         };
@@ -387,8 +390,7 @@ where
     }
 }
 
-/// Runs the handler and answers the call. Returns the encoded answer unless it is a failure, so that it can be
-/// remembered.
+/// Runs the handler and replies to the call. Returns the encoded reply for caching, unless it is a failure.
 async fn work<H, A>(
     channel: Arc<Channel>,
     handler: Arc<H>,
@@ -434,7 +436,7 @@ async fn answer(
             Some(bytes)
         }
         Err(error) => {
-            tracing::error!(%error, "an answer cannot be written as JSON");
+            tracing::error!(%error, "failed to serialize a reply as JSON");
             None
         }
     }

@@ -1,5 +1,5 @@
-//! The protocol for workers in any language. A call of a skill is a request to
-//! `cp.skill.<workspace>.<entry point>` with a JSON body, and its answer has a JSON body too.
+//! The language-independent worker protocol. A skill call is a request to `cp.skill.<workspace>.<entry point>`. The
+//! request and the reply both have a JSON body.
 
 use std::time::Duration;
 
@@ -13,21 +13,21 @@ use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 pub const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 pub const TRACEPARENT: &str = "traceparent";
 pub const TRACESTATE: &str = "tracestate";
-/// The header with the completion token of a call.
+/// The header that carries a call's completion token.
 pub const TOKEN: &str = "Cp-Token";
-/// The header that lists the extensions of the protocol that the caller supports, separated by commas.
+/// The header with the comma-separated protocol extensions that the caller supports.
 pub const ACCEPTS: &str = "Cp-Accepts";
-/// The header that specifies whether the signed manifest declares the action as a read.
+/// The header that specifies whether the signed manifest declares the action as read-only.
 pub const READS_ONLY: &str = "Cp-Reads-Only";
 
 const NATIVE: &str = "native";
 const KEEP_INVALID_OUTPUT: &str = "keepInvalidOutput";
 const UNAVAILABLE: &str = "unavailable";
 
-/// The extensions that the caller of a call supports.
+/// The protocol extensions that a caller supports.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Accepts {
-    /// The fields of a [`Response`] beside its reply.
+    /// Support for the optional fields of a [`Response`].
     pub native: bool,
     pub chunks: bool,
 }
@@ -47,7 +47,7 @@ pub(crate) fn header<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
     Some(message.headers.as_ref()?.get(name)?.as_str())
 }
 
-/// A call of a skill, which is an attempt to run a step.
+/// A call to a skill, which represents one attempt of a step.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Call {
@@ -59,15 +59,15 @@ pub struct Call {
     pub skill: String,
     pub version: String,
     pub action: String,
-    /// The number of the attempt. It counts from 1 and goes on across runs.
+    /// The attempt number. It starts at 1 and keeps increasing across runs.
     pub attempt: u32,
-    /// The same 64 hexadecimal digits for every attempt of one effect.
+    /// A key of 64 hexadecimal digits that is the same for every attempt of one effect.
     pub idempotency_key: String,
-    /// The time when the caller stops waiting, in RFC 3339. The caller then decides how to go on, so the call
-    /// must not begin later.
+    /// The time at which the caller stops waiting, in RFC 3339 format. The caller then decides how to proceed, so
+    /// the call must not start after it.
     pub deadline: String,
-    /// A number with more digits than a `Value` can hold is a tagged string, here and in outputs.
-    /// [`decimal::digits`] returns its digits.
+    /// The step's inputs. Here and in outputs, a number with more digits than a `Value` can hold is a tagged
+    /// string. [`decimal::digits`] returns its digits.
     pub inputs: Value,
     /// Sent in the `traceparent` header, not in the body.
     #[serde(skip)]
@@ -80,30 +80,30 @@ pub struct Call {
     pub token: Option<String>,
 }
 
-/// A call with the optional information of its headers.
+/// A call with the optional metadata from its headers.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Request {
     pub call: Call,
-    /// Whether the signed manifest declares the action as a read. Earlier releases do not send it.
+    /// Whether the signed manifest declares the action as read-only. Earlier releases do not send it.
     pub reads_only: Option<bool>,
 }
 
 /// The reason why a request is not a valid call.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidCall {
-    #[error("not a skill call: {0}")]
+    #[error("invalid skill call: {0}")]
     Body(#[from] serde_json::Error),
-    #[error("header and body name different idempotency keys")]
+    #[error("the idempotency keys in the header and the body differ")]
     KeysDiffer,
-    #[error("this worker serves the workspace `{0}`")]
+    #[error("this worker serves only workspace `{0}`")]
     OtherWorkspace(String),
 }
 
 impl Call {
-    /// The time until the deadline, by the clock of this machine. `None` if the deadline cannot be read.
+    /// Returns the time until the deadline according to this machine's clock, or `None` if the deadline is invalid.
     #[expect(
         clippy::disallowed_methods,
-        reason = "a worker decides nothing that is replayed"
+        reason = "workers make no decisions that are replayed"
     )]
     pub fn time_left(&self) -> Option<Duration> {
         let deadline = OffsetDateTime::parse(&self.deadline, &Rfc3339).ok()?;
@@ -130,7 +130,7 @@ impl Call {
         Ok(call)
     }
 
-    /// The headers that a caller sends with the call.
+    /// Returns the headers that a caller sends with the call.
     pub fn headers(&self) -> HeaderMap {
         let mut headers = HeaderMap::new();
         headers.insert(IDEMPOTENCY_KEY, self.idempotency_key.as_str());
@@ -151,17 +151,17 @@ impl Call {
     }
 }
 
-/// A worker's answer: a JSON object with exactly one of these members.
+/// A worker's reply: a JSON object with exactly one of these fields.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Reply {
-    /// The effect is done.
+    /// The effect succeeded.
     Output(Value),
     /// The effect did not happen.
     Error(Failure),
-    /// Always true: another call with this key is still being worked on.
+    /// Another call with this key is still running. The value is always true.
     InProgress(bool),
-    /// The call will be completed later by its token.
+    /// The call will be completed later, using its token.
     Accepted(Value),
 }
 
@@ -172,9 +172,9 @@ pub struct Response {
     pub reply: Reply,
     /// The tool's result in its own protocol. It is stored and returned, and never interpreted.
     pub native: Option<Value>,
-    /// True if the step completes even if the output deviates from the action's output schema.
+    /// True if the step completes even when the output does not match the action's output schema.
     pub keep_invalid_output: bool,
-    /// Set beside an error if the call did not reach the tool. The control plane then waits and calls again.
+    /// Set together with an error if the call did not reach the tool. The control plane then waits and retries.
     pub unavailable: Option<Unavailable>,
 }
 
@@ -190,7 +190,8 @@ impl From<Reply> for Response {
 }
 
 impl Response {
-    /// A success, whether or not the output matches its schema. Deviations are recorded.
+    /// Creates a success response that completes the step even if the output does not match its schema. Mismatches
+    /// are recorded.
     pub const fn succeeded(output: Value) -> Self {
         Self {
             reply: Reply::Output(output),
@@ -200,7 +201,8 @@ impl Response {
         }
     }
 
-    /// A call that the tool cannot take yet. The failure counts only once the wait is over.
+    /// Creates a response for a call that the tool cannot accept yet. The failure applies only after the wait has
+    /// elapsed.
     pub const fn unavailable(failure: Failure, wait: Unavailable) -> Self {
         Self {
             reply: Reply::Error(failure),
@@ -263,7 +265,7 @@ impl Response {
     }
 }
 
-/// An effect that did not happen, or of which the worker cannot tell.
+/// The failure of an effect that did not happen or whose outcome is unknown.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Failure {
@@ -272,8 +274,8 @@ pub struct Failure {
     pub message: String,
     /// True if the same call may succeed later.
     pub retryable: bool,
-    /// True if the worker cannot tell whether the effect happened. The call is then repeated under the
-    /// rules for calls without an answer.
+    /// True if the worker cannot determine whether the effect happened. The call is then retried under the same
+    /// rules as a call without a reply.
     #[serde(default, skip_serializing_if = "is_false")]
     pub may_have_been_done: bool,
 }
@@ -286,12 +288,12 @@ const fn is_false(value: &bool) -> bool {
     !*value
 }
 
-/// An answer that does not tell the outcome of the effect.
+/// A reply from which the outcome of the effect cannot be determined.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidReply {
-    #[error("not an answer to a skill call")]
+    #[error("invalid reply to a skill call")]
     Body(#[from] serde_json::Error),
-    #[error("`inProgress` is true or absent")]
+    #[error("`inProgress` must be true or absent")]
     NotInProgress,
 }
 
@@ -305,7 +307,7 @@ impl From<Result<Value, Failure>> for Reply {
 }
 
 impl Reply {
-    /// The call will be reported by its token, within this time.
+    /// Creates a reply that accepts the call. Its result will be reported with its token within the given time.
     pub fn accepted(within: Duration) -> Self {
         let within = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
         Self::Accepted(json!({ "expiresAfterMs": within }))
@@ -321,7 +323,7 @@ impl Reply {
 }
 
 impl Failure {
-    /// A failure that would be the same if the call were repeated.
+    /// Creates a failure that would recur if the call were retried.
     pub fn permanent(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             code: code.into(),
@@ -331,7 +333,7 @@ impl Failure {
         }
     }
 
-    /// A failure after which the same call may succeed later.
+    /// Creates a failure after which a retry may succeed.
     pub fn transient(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             retryable: true,
@@ -339,7 +341,7 @@ impl Failure {
         }
     }
 
-    /// A failure after which nobody knows whether the effect happened.
+    /// Creates a failure with an unknown outcome.
     pub fn in_doubt(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             may_have_been_done: true,
