@@ -1,5 +1,5 @@
-//! Answers to queries: JSON with an `ETag`, so that a caller who already has the answer is not sent it again.
-//! An answer depends on the caller. Only the caller may cache it, and must revalidate it before each use.
+//! Query responses: JSON with an `ETag`, so that an unchanged response is not sent again. Responses depend on the
+//! caller, so only the caller may cache them, and must revalidate before each use.
 
 use axum::{
     body::Body,
@@ -15,19 +15,19 @@ use contracts::{
 };
 use serde::Serialize;
 
-/// The request that an answer belongs to.
+/// The method and headers of the request being handled.
 #[derive(Debug, Clone, Copy)]
 pub struct RequestHead<'a> {
     pub method: &'a Method,
     pub headers: &'a HeaderMap,
 }
 
-/// Builds the response: the answer, or 304 if the caller already has it.
+/// Builds the response, or a 304 if the caller's cached copy is current.
 pub fn shown<T: Serialize>(asked: RequestHead<'_>, answer: &T) -> Result<Response, Problem> {
     let body = serde_json::to_vec(answer)
         .map(decimal::untag_bytes)
         .map_err(|error| {
-            tracing::error!(%error, "an answer cannot be written as JSON");
+            tracing::error!(%error, "failed to serialize a response as JSON");
             Problem::of(Code::Internal)
         })?;
     let tag = format!("W/\"{}\"", Digest::of(without_position(&body)));
@@ -46,8 +46,8 @@ pub fn shown<T: Serialize>(asked: RequestHead<'_>, answer: &T) -> Result<Respons
     Ok(response)
 }
 
-/// Leaves out the position at the end of an answer. It moves on with every event of the log, while the answer
-/// stays. The tag is therefore a weak one: the bytes may differ in the position.
+/// Strips the trailing position from a response body. The position advances with every event in the log, even if
+/// the result is unchanged. The tag is therefore weak: responses with the same tag may differ in their position.
 fn without_position(body: &[u8]) -> &[u8] {
     let last = || {
         let rest = body.strip_suffix(b"\"}")?;
@@ -57,7 +57,7 @@ fn without_position(body: &[u8]) -> &[u8] {
     last().unwrap_or(body)
 }
 
-/// Returns true if `If-None-Match` contains the tag. RFC 9110 requires the weak comparison here.
+/// Returns whether `If-None-Match` contains the tag, using the weak comparison that RFC 9110 requires.
 pub fn has(headers: &HeaderMap, tag: &str) -> bool {
     let opaque = |tag: &'_ str| tag.strip_prefix("W/").unwrap_or(tag).to_owned();
     let tag = opaque(tag);

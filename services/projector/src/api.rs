@@ -1,13 +1,13 @@
-//! The queries over HTTP.
+//! The HTTP query endpoints.
 //!
 //! | path | operation |
 //! | --- | --- |
-//! | `GET`, `POST /v1/<query>` | every query of the registry |
-//! | `GET` of a resource | the queries of `registry::RESOURCES` |
-//! | `GET` of a feed | the live feeds of `registry::FeedName` |
+//! | `GET`, `POST /v1/<query>` | every query in the registry |
+//! | `GET` on a resource | the queries in `registry::RESOURCES` |
+//! | `GET` on a feed | the live feeds in `registry::FeedName` |
 //!
-//! Answers carry an `ETag`, and a caller who already has the answer gets a 304. An answer depends on
-//! the caller, so only the caller may cache it, and must revalidate it before each use.
+//! Responses include an `ETag`, and a caller whose cached copy is current receives a 304. Responses depend on the
+//! caller, so only the caller may cache them, and must revalidate before each use.
 
 use std::sync::Arc;
 
@@ -69,9 +69,9 @@ pub struct Api {
     pub turns: Turns,
 }
 
-/// The limits on queries answered at once. A history may be some hundred megabytes, and a list may scan every
-/// execution. One principal can use at most half of the database readers, so the others stay free for other
-/// callers.
+/// The limits on concurrent queries. A history can be several hundred megabytes, and a list may scan every
+/// execution. One principal can use at most half of the database readers, so that the rest remain available to
+/// other callers.
 pub const TURNS: Limits = Limits {
     of_all: 16,
     of_one: 2,
@@ -112,7 +112,7 @@ async fn only_get() -> Refused {
     Refused::method_not_allowed("GET")
 }
 
-/// Returns the identity that belongs to the caller's credential.
+/// Returns the identity of the authenticated caller.
 async fn me(State(api): State<Arc<Api>>, caller: Caller) -> Result<Response, Refused> {
     let Principal { actor, workspace } = &api.door.admit(&caller).await?.principal;
     let me = json!({
@@ -125,7 +125,7 @@ async fn me(State(api): State<Arc<Api>>, caller: Caller) -> Result<Response, Ref
     Ok(shown(asked, &me)?)
 }
 
-/// Answers a query by the name of its operation. The input is the body or the query string.
+/// Handles a query addressed by operation name. The input comes from the body or the query string.
 async fn named(
     State(api): State<Arc<Api>>,
     method: Method,
@@ -155,7 +155,7 @@ async fn named(
     told(&api, &admitted.principal, name, input, asked).await
 }
 
-/// Answers a query at the path of a resource. The ids in the path become members of the input.
+/// Handles a query at a resource path. Path parameters become input fields.
 async fn at_resource(
     api: &Api,
     name: OperationName,
@@ -175,7 +175,7 @@ async fn at_resource(
     told(api, &admitted.principal, name, input, asked).await
 }
 
-/// Answers a query. Log lines written meanwhile name the operation and its execution.
+/// Runs a query in a logging context that identifies the operation and its execution.
 async fn told(
     api: &Api,
     principal: &Principal,
@@ -200,7 +200,7 @@ async fn told(
     Ok(response)
 }
 
-/// Adds the execution to a refusal if the request named one.
+/// Adds the execution to an error response, if the request specified one.
 fn named_in(refused: Refused, about: Option<ExecutionId>) -> Refused {
     match about {
         Some(about) => refused.map(|problem| problem.with_instance(path_of(about))),
@@ -226,7 +226,7 @@ async fn live(
     let admitted = api.door.admit(caller).await?;
     let (principal, headers) = (&admitted.principal, &caller.headers);
     let feed = name.entry();
-    // The grant is checked first, so that a caller without it learns nothing about the input.
+    // Check the grant first, so that an unauthorized caller learns nothing about the input.
     principal.require(feed.grant)?;
     let mut asked = feed::parameters::FeedParameters::of(feed, uri)?;
     let after = asked.after(headers);
@@ -258,7 +258,7 @@ async fn live(
 }
 
 impl Api {
-    /// The position that many events before `position`, or before the end of the read model.
+    /// Returns the position `events` events before `position`, or before the end of the read model.
     async fn before(&self, position: Option<Positions>, events: u32) -> Result<Positions, Problem> {
         let position = match position {
             Some(position) => position,
@@ -351,11 +351,11 @@ async fn answer(
 
 fn is_command(operation: &Operation) -> Problem {
     let key = operation.key;
-    let detail = format!("`{key}` is a command: intake serves it at `{PREFIX}`");
+    let detail = format!("`{key}` is a command: send it to intake at `{PREFIX}`");
     Problem::new(Code::NotFound, detail)
 }
 
-/// Checks the grant before the input is parsed, so that a caller without it learns nothing about the input.
+/// Checks the grant and then parses the input, so that an unauthorized caller learns nothing about the input.
 fn permitted<T: DeserializeOwned>(
     principal: &Principal,
     operation: &Operation,
@@ -365,14 +365,14 @@ fn permitted<T: DeserializeOwned>(
     input::parse(operation, input)
 }
 
-/// Reports a failed read of the read model to the caller.
+/// Converts a read model error into an error response.
 pub fn unreadable(error: &ReadError) -> Problem {
     if error.is_busy() {
         return Problem::new(
             Code::RateLimited,
-            "the read model is asked more than it can answer: try again later",
+            "the read model is overloaded: try again later",
         );
     }
-    tracing::error!(reason = chain(error), "a query failed");
+    tracing::error!(reason = chain(error), "query failed");
     Problem::of(Code::Internal)
 }

@@ -1,4 +1,4 @@
-//! Schedules: intents that are submitted at set times.
+//! Schedules, which submit intents at specified times.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,36 +8,34 @@ use crate::{
     time::Timestamp,
 };
 
-/// The most schedules of a workspace that are not disabled. Each run of one wakes intake, and people
-/// have to be able to look through them.
+/// The maximum number of enabled schedules per workspace. Each run triggers work in intake, and the list must
+/// remain small enough to review.
 pub const SCHEDULES_MAX: usize = 100;
 
-/// The longest cron expression, in characters. One that lists every minute is no longer.
+/// The maximum length of a cron expression, in characters. It is enough to list every minute.
 pub const CRON_CHARS_MAX: usize = 200;
 
-/// The longest name of a time zone, in characters. The longest that exists has 32.
+/// The maximum length of a time zone name, in characters. The longest existing name has 32.
 pub const TIME_ZONE_CHARS_MAX: usize = 64;
 
-/// The largest draft and metadata together, in bytes of JSON. Definitions are never purged from the
-/// log. A larger plan belongs into a playbook.
+/// The maximum combined size of the draft and metadata, in bytes of JSON. Schedule definitions are never purged
+/// from the log. Use a playbook for a larger plan.
 pub const DEFINITION_BYTES_MAX: usize = 64 * 1024;
 
-/// The shortest and the longest time for which a missed run is made up for: a minute, because every
-/// run may be some seconds late, and a week.
+/// The minimum and maximum catch-up window: one minute, because any run may be a few seconds late, and one week.
 pub const CATCH_UP_MS_MIN: u64 = 60_000;
 pub const CATCH_UP_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
 
-/// The time for which a missed run is made up for if nobody says otherwise. A nightly run that an
-/// outage took is still done on the same day.
+/// The default catch-up window. A nightly run that was missed during an outage still runs on the same day.
 pub const CATCH_UP_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// The longest time that a run can be given, in milliseconds: a year.
+/// The maximum time limit for a run, in milliseconds: one year.
 pub const DEADLINE_AFTER_MS_MAX: u64 = 366 * 24 * 60 * 60 * 1000;
 
-/// The longest reason for disabling a schedule, in characters.
+/// The maximum length of the reason for disabling a schedule, in characters.
 pub const REASON_CHARS_MAX: usize = 1000;
 
-/// What happens at the time of a run while an earlier one is still under way.
+/// What happens when a run is due while an earlier run is still in progress.
 #[derive(
     Debug,
     Clone,
@@ -54,10 +52,10 @@ pub const REASON_CHARS_MAX: usize = 1000;
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Overlap {
-    /// The run is left out: its execution is cancelled at once, and names the one that is under way.
+    /// The new run is skipped. Its execution is canceled immediately and references the run in progress.
     #[default]
     Skip,
-    /// Both run at the same time.
+    /// Both runs proceed concurrently.
     Allow,
 }
 
@@ -70,14 +68,14 @@ impl Overlap {
     }
 }
 
-/// The time of a schedule that an intent was submitted for.
+/// The scheduled occurrence that an intent was submitted for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Occurrence {
     pub id: ScheduleId,
-    /// The time of the run. The intent may have been received later.
+    /// The scheduled time of the run. The intent may have been received later.
     pub at: Timestamp,
-    /// The earlier run that was still under way. Present only if this run was left out for it.
+    /// The earlier run that was still in progress. Present only if this run was skipped because of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<ExecutionId>,
 }

@@ -1,8 +1,7 @@
-//! The subject at which an event is stored:
-//! `controlPlane.<workspace>.<aggregate>.<shard>.<id>.<version>.<event>`.
+//! The subject on which an event is stored: `controlPlane.<workspace>.<aggregate>.<shard>.<id>.<version>.<event>`.
 //!
-//! The event's name comes last, for filters and for broker permissions per writer. The version
-//! comes before it, so that each subject is written once.
+//! The event name comes last, to support filters and per-writer broker permissions. It is preceded by the version,
+//! so that each subject is written only once.
 
 use std::{
     cmp::Ordering,
@@ -21,32 +20,32 @@ use crate::{
     ids::{ExecutionId, InvalidId, ScheduleId, SkillKey, WorkspaceId},
 };
 
-/// The number of shards. The first six bits of an id's SHA-256 select its shard.
+/// The number of shards. The first six bits of an ID's SHA-256 digest select its shard.
 pub const SHARDS: u8 = 64;
 
 /// The root token of the log's subjects.
 pub const ROOT: &str = "controlPlane";
 
-/// The root under which stored events are published again, if that is enabled: as
-/// `events.<workspace>.…`, with the rest of the subject at which they are stored.
+/// The root token for republished events, if republishing is enabled. The subject is `events.<workspace>.…`,
+/// followed by the rest of the original subject.
 pub const REPUBLISHED_ROOT: &str = "events";
 
-/// The prefix of requests. The workspace, the principal and the operation follow.
+/// The prefix of request subjects, followed by the workspace, principal and operation.
 pub const API_ROOT: &str = "cp.api";
 
-/// The prefix of inboxes. The workspace and the principal that publishes intents follow.
+/// The prefix of inbox subjects, followed by the workspace and the principal that publishes intents.
 pub const INBOX_ROOT: &str = "cp.inbox";
 
-/// The prefix of skill calls. The workspace and the entry point of the skill follow.
+/// The prefix of skill call subjects, followed by the workspace and the skill's entry point.
 pub const SKILL_ROOT: &str = "cp.skill";
 
-/// Workers publish progress at `cp.progress.<workspace>.<entry point>`. It is not stored.
+/// The prefix of progress subjects: `cp.progress.<workspace>.<entry point>`. Progress is not stored.
 pub const PROGRESS_ROOT: &str = "cp.progress";
 
-/// The id of the aggregate of [`AggregateId::notices`].
+/// The ID of the aggregate returned by [`AggregateId::notices`].
 const NOTICES: &str = "notices";
 
-/// A kind of aggregate. Each id of a kind has its own history.
+/// A kind of aggregate. Each ID of a kind has its own history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AggregateKind {
     Execution,
@@ -81,7 +80,7 @@ impl AggregateKind {
         }
     }
 
-    /// True if this kind is stored in the catalogue stream, which has one total order.
+    /// Returns whether this kind is stored in the catalog stream, which is totally ordered.
     pub const fn in_catalogue(self) -> bool {
         matches!(
             self,
@@ -126,15 +125,15 @@ impl fmt::Display for Shard {
     }
 }
 
-/// An aggregate: a workspace, a kind and an id. It is cheap to clone. Its subjects are cheap to
-/// write, because their common prefix is kept.
+/// The identity of an aggregate: a workspace, a kind and an ID. It is cheap to clone, and caches the common prefix
+/// of its subjects so that they are cheap to build.
 #[derive(Clone)]
 pub struct AggregateId(Arc<Named>);
 
 struct Named {
     workspace: WorkspaceId,
     kind: AggregateKind,
-    /// The original id, not encoded.
+    /// The unencoded ID.
     id: String,
     shard: Shard,
     prefix: String,
@@ -164,12 +163,12 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Execution, id.to_string())
     }
 
-    /// The incidents of an execution, kept beside it.
+    /// Returns the aggregate for an execution's incidents, which is stored alongside the execution.
     pub fn incident(workspace: WorkspaceId, id: &str) -> Self {
         Self::new(workspace, AggregateKind::Incident, id.to_owned())
     }
 
-    /// One total of a budget, such as that of one actor on one day.
+    /// Returns the aggregate for one budget total, such as one actor's total for one day.
     pub fn budget(workspace: WorkspaceId, id: &Digest) -> Self {
         Self::new(workspace, AggregateKind::Budget, id.to_string())
     }
@@ -178,23 +177,24 @@ impl AggregateId {
         Self::new(workspace, AggregateKind::Skill, key.as_str().to_owned())
     }
 
-    /// The one policy aggregate of a workspace.
+    /// Returns the workspace's single policy aggregate.
     pub fn policy(workspace: WorkspaceId) -> Self {
         Self::new(workspace, AggregateKind::Policy, "active".to_owned())
     }
 
-    /// The rules by which a workspace has people told. They are kept beside its policy, in subjects that
-    /// every log has.
+    /// Returns the aggregate for a workspace's notification rules. It is stored alongside the policy, under
+    /// subjects that exist in every log.
     pub fn notices(workspace: WorkspaceId) -> Self {
         Self::new(workspace, AggregateKind::Policy, NOTICES.to_owned())
     }
 
-    /// A hold. Placing it again after it was lifted continues the same history.
+    /// Returns the aggregate for a hold. Placing the hold again after it was lifted continues the same history.
     pub fn hold(workspace: WorkspaceId, scope: &HoldScope) -> Self {
         Self::new(workspace, AggregateKind::Hold, scope.to_string())
     }
 
-    /// A schedule. Creating it again after it was disabled continues the same history.
+    /// Returns the aggregate for a schedule. Creating the schedule again after it was disabled continues the same
+    /// history.
     pub fn schedule(workspace: WorkspaceId, id: &ScheduleId) -> Self {
         Self::new(workspace, AggregateKind::Schedule, id.to_string())
     }
@@ -219,7 +219,7 @@ impl AggregateId {
         self.0.shard
     }
 
-    /// The id of an execution or of an incident about one. `None` for other kinds.
+    /// Returns the execution ID of an execution or of an incident about one, and `None` otherwise.
     pub fn execution_id(&self) -> Option<ExecutionId> {
         match self.kind() {
             AggregateKind::Execution | AggregateKind::Incident => self.id().parse().ok(),
@@ -231,17 +231,17 @@ impl AggregateId {
         }
     }
 
-    /// The common prefix of its subjects: `controlPlane.<workspace>.<aggregate>.<shard>.<id>`.
+    /// Returns the common prefix of the aggregate's subjects: `controlPlane.<workspace>.<aggregate>.<shard>.<id>`.
     pub fn prefix(&self) -> &str {
         &self.0.prefix
     }
 
-    /// The aggregate whose [`Self::prefix`] is `text`.
+    /// Parses the aggregate whose [`Self::prefix`] is `text`.
     pub fn from_prefix(text: &str) -> Result<Self, InvalidSubject> {
         let shape = || InvalidSubject::Shape(text.to_owned());
         let mut tokens = text.split('.');
         let aggregate = Self::from_tokens(text, &mut tokens)?;
-        // One aggregate has one spelling.
+        // Each aggregate has exactly one representation.
         if tokens.next().is_none() && aggregate.prefix() == text {
             Ok(aggregate)
         } else {
@@ -249,8 +249,8 @@ impl AggregateId {
         }
     }
 
-    /// Takes the tokens that every subject of an aggregate begins with. `text` is the whole
-    /// subject, for error messages.
+    /// Parses the leading tokens that all subjects of an aggregate share. `text` is the whole subject, used in
+    /// error messages.
     fn from_tokens<'t>(
         text: &str,
         tokens: &mut impl Iterator<Item = &'t str>,
@@ -273,17 +273,18 @@ impl AggregateId {
         }
     }
 
-    /// The parts that identify the aggregate. Everything else follows from them.
+    /// Returns the parts that identify the aggregate. All other fields are derived from them.
     fn parts(&self) -> (&WorkspaceId, AggregateKind, &str) {
         (&self.0.workspace, self.0.kind, &self.0.id)
     }
 
-    /// A filter for every event of the aggregate.
+    /// Returns a subject filter that matches every event of the aggregate.
     pub fn filter(&self) -> String {
         [self.prefix(), ".>"].concat()
     }
 
-    /// A filter for one version, whatever its event. It is the guard of an append.
+    /// Returns a subject filter that matches any event at one version. Appends use it for the optimistic
+    /// concurrency check.
     pub fn version_filter(&self, version: u64) -> String {
         [self.prefix(), ".", &version.to_string(), ".>"].concat()
     }
@@ -337,27 +338,27 @@ impl Hash for AggregateId {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Subject {
     pub aggregate: AggregateId,
-    /// Counts from 1 within the aggregate.
+    /// The event's position within the aggregate, starting at 1.
     pub version: u64,
     pub event: EventName,
 }
 
-/// The reason why a text is not a subject of the log.
+/// The reason a string is not a valid log subject.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSubject {
-    #[error("not a subject of the log: `{0}`")]
+    #[error("invalid log subject `{0}`")]
     Shape(String),
     #[error("unknown aggregate kind in `{0}`")]
     Aggregate(String),
-    #[error("the shard in `{0}` is not the shard of its id")]
+    #[error("the shard in `{0}` does not match the aggregate ID")]
     Shard(String),
-    /// Not a poison message: a newer binary may know the event.
+    /// An event that a newer binary may recognize. This is not a poison message.
     #[error("unknown event in `{0}`")]
     UnknownEvent(String),
 }
 
 impl Subject {
-    /// The subject as it is sent to the broker.
+    /// Returns the subject as sent to the broker.
     pub fn text(&self) -> String {
         let (prefix, version) = (self.aggregate.prefix(), self.version.to_string());
         [prefix, ".", &version, ".", self.event.as_str()].concat()
@@ -388,7 +389,7 @@ impl FromStr for Subject {
             version,
             event,
         };
-        // One event has one spelling: `+1`, `01` and needless escapes are refused.
+        // Each event has exactly one representation, so reject `+1`, `01` and unnecessary escapes.
         if version > 0 && event.aggregate() == kind && subject.text() == text {
             Ok(subject)
         } else {
@@ -397,8 +398,8 @@ impl FromStr for Subject {
     }
 }
 
-/// Writes any text as one subject token, reversibly. Each byte other than a letter, a digit, `_` or
-/// `-` becomes `=` and two upper-case hexadecimal digits.
+/// Reversibly encodes a string as one subject token. Each byte other than a letter, digit, `_` or `-` becomes `=`
+/// followed by two uppercase hexadecimal digits.
 pub fn encode_token(text: &str) -> String {
     if text.bytes().all(is_plain) {
         return text.to_owned();
@@ -419,7 +420,7 @@ const fn is_plain(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-')
 }
 
-/// The text that [`encode_token`] wrote as `token`.
+/// Decodes a token produced by [`encode_token`].
 pub fn decode_token(token: &str) -> Option<String> {
     if token.bytes().all(is_plain) {
         return (!token.is_empty()).then(|| token.to_owned());

@@ -1,4 +1,4 @@
-//! Serialisation of values that are always written as text: identifiers, digests, instants.
+//! Serialization of values that are always represented as strings: identifiers, digests and timestamps.
 
 use std::{
     fmt::{self, Display, Write},
@@ -11,7 +11,7 @@ use serde::{
     de::{self, Visitor},
 };
 
-/// The length of the longest text that is written often: a pin.
+/// The buffer size, chosen for the longest frequently written string: a pin.
 const BYTES: usize = 192;
 
 struct Short {
@@ -29,7 +29,7 @@ impl Write for Short {
     }
 }
 
-/// Writes a value as text, without an allocation unless it is long.
+/// Serializes a value as a string, allocating only if it is long.
 pub(crate) fn serialize<T: Display, S: Serializer>(value: &T, to: S) -> Result<S::Ok, S::Error> {
     let mut short = Short {
         bytes: [0; BYTES],
@@ -43,7 +43,7 @@ pub(crate) fn serialize<T: Display, S: Serializer>(value: &T, to: S) -> Result<S
     }
 }
 
-/// Parses a value from text, without allocating a `String` first.
+/// Deserializes a value from a string, without allocating an intermediate `String`.
 pub(crate) fn deserialize<'de, T, D>(from: D) -> Result<T, D::Error>
 where
     T: FromStr<Err: Display>,

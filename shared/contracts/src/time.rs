@@ -1,5 +1,5 @@
-//! Instants as the log stores them: milliseconds since the Unix epoch, in UTC, written as RFC 3339
-//! with three decimals. The host reads the clock; this crate never does.
+//! Timestamps as stored in the log: milliseconds since the Unix epoch in UTC, formatted as RFC 3339 with three
+//! decimal places. The host reads the clock; this crate never does.
 
 use std::{fmt, str::FromStr};
 
@@ -9,21 +9,21 @@ use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
 use crate::text;
 
-/// An instant, in milliseconds since 1970-01-01T00:00:00Z.
+/// A timestamp, in milliseconds since 1970-01-01T00:00:00Z.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(i64);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not an RFC 3339 instant between the years 0 and 9999")]
+#[error("invalid timestamp `{0}`: expected RFC 3339 format with a year from 0 to 9999")]
 pub struct InvalidTimestamp(String);
 
 impl Timestamp {
-    /// The earliest instant that still prints with a four-digit year: 0000-01-01T00:00:00Z.
+    /// The earliest timestamp with a four-digit year: 0000-01-01T00:00:00Z.
     const MIN_MS: i64 = -62_167_219_200_000;
     /// 9999-12-31T23:59:59.999Z.
     const MAX_MS: i64 = 253_402_300_799_999;
 
-    /// Parses the form that this type prints. Returns `None` for any other form.
+    /// Parses the format that this type produces. Returns `None` for any other format.
     fn parse_own(text: &str) -> Option<Self> {
         let text: &[u8; 24] = text.as_bytes().try_into().ok()?;
         let marks = [
@@ -54,7 +54,7 @@ impl Timestamp {
         Some(Self(seconds * 1000 + i64::from(ms)))
     }
 
-    /// Milliseconds since the epoch, kept within the years that RFC 3339 can write.
+    /// Creates a timestamp from milliseconds since the epoch, clamped to the years that RFC 3339 can represent.
     pub fn from_millis(ms: i64) -> Self {
         Self(ms.clamp(Self::MIN_MS, Self::MAX_MS))
     }
@@ -63,13 +63,13 @@ impl Timestamp {
         self.0
     }
 
-    /// The instant `ms` milliseconds later; saturates at the end of year 9999.
+    /// Returns the timestamp `ms` milliseconds later, saturating at the end of year 9999.
     #[must_use]
     pub fn plus_ms(self, ms: u64) -> Self {
         Self::from_millis(self.0.saturating_add(i64::try_from(ms).unwrap_or(i64::MAX)))
     }
 
-    /// Milliseconds from `earlier` to this instant. Zero if `earlier` is in fact later.
+    /// Returns the milliseconds from `earlier` to this timestamp, or zero if `earlier` is later.
     pub fn since_ms(self, earlier: Self) -> u64 {
         u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0)
     }
@@ -80,8 +80,7 @@ impl fmt::Display for Timestamp {
         let ms = self.0.rem_euclid(1000);
         let at =
             OffsetDateTime::from_unix_timestamp(self.0.div_euclid(1000)).map_err(|_| fmt::Error)?;
-        // Every event contains several instants, so the digits are put directly into their places.
-        // The general formatter is slower.
+        // Every event contains several timestamps, so write the digits directly. The generic formatter is slower.
         let mut text = *b"0000-00-00T00:00:00.000Z";
         let parts = [
             (0..4, i64::from(at.year())),

@@ -1,8 +1,9 @@
-//! Text for people: numbers with their nouns, money, typing errors, and nothing hidden.
+//! Helpers for user-facing text: pluralization, money formatting, typo detection, and escaping of invisible
+//! characters.
 
 use crate::facts::Amount;
 
-/// A number with its noun, in the singular or the plural: `1 execution`, `2 policies`.
+/// Formats a number with a singular or plural noun: `1 execution`, `2 policies`.
 pub fn count(number: u64, one: &str) -> String {
     if number == 1 {
         return format!("1 {one}");
@@ -14,7 +15,7 @@ pub fn count(number: u64, one: &str) -> String {
     }
 }
 
-/// The number of decimal places of a currency's minor unit, according to ISO 4217.
+/// Returns the number of decimal places of a currency's minor unit, according to ISO 4217.
 pub fn minor_digits(currency: &str) -> usize {
     match currency {
         "BIF" | "CLP" | "DJF" | "GNF" | "ISK" | "JPY" | "KMF" | "KRW" | "PYG" | "RWF" | "UGX"
@@ -25,7 +26,7 @@ pub fn minor_digits(currency: &str) -> usize {
     }
 }
 
-/// An amount as people write it: 2450 minor units of EUR are 24.50 EUR.
+/// Formats an amount for display. For example, 2450 minor units of EUR become 24.50 EUR.
 pub fn money(Amount { minor, currency }: &Amount) -> String {
     let digits = minor_digits(currency);
     let sign = if *minor < 0 { "-" } else { "" };
@@ -35,8 +36,8 @@ pub fn money(Amount { minor, currency }: &Amount) -> String {
     format!("{sign}{whole}{point}{fraction} {currency}")
 }
 
-/// Makes a text from elsewhere safe to show. Characters that are invisible or move the cursor are
-/// written out, because approvers must see what they approve.
+/// Makes untrusted text safe to display. Invisible and cursor-control characters are escaped, because approvers
+/// must see exactly what they approve.
 pub fn plain(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
@@ -49,13 +50,13 @@ pub fn plain(text: &str) -> String {
     shown
 }
 
-/// Quotes a value from a request in a reason, so that [`without_quoted`] finds its end.
+/// Quotes a request value for use in a reason, so that [`without_quoted`] can find where it ends.
 pub fn quoted(value: &str) -> String {
     format!("“{}”", value.replace(['“', '”'], "\""))
 }
 
-/// Replaces the values that a reason quotes from a request, because they may be personal data. Such a quotation
-/// follows a colon, `spell`, or `for` and the name of an input. A worker's error message is kept.
+/// Redacts the request values quoted in a reason, because they may be personal data. Such a quotation follows a
+/// colon, `spell`, or `for` and the name of an input. A worker's error message is kept.
 pub fn without_quoted(reason: &str) -> String {
     let (mut kept, mut rest) = (String::new(), reason);
     while let Some((before, after)) = rest.split_once('“') {
@@ -74,7 +75,7 @@ pub fn without_quoted(reason: &str) -> String {
     kept + rest
 }
 
-/// The number of letters to change, remove or add to turn one text into the other.
+/// Returns the edit distance between two strings: the number of substitutions, deletions and insertions needed.
 pub fn slips(one: &str, other: &str) -> usize {
     let mut row: Vec<usize> = (0..=other.len()).collect();
     for (at, a) in one.bytes().enumerate() {

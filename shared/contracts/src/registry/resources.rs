@@ -1,18 +1,17 @@
-//! Resource paths beside `/v1/<operation>`, for people who expect them. They lead to the same
-//! handlers.
+//! REST-style resource paths, offered as an alternative to `/v1/<operation>`. They use the same handlers.
 
 use super::operations::OperationName;
 
-/// A path of an operation: `POST` for a command, `GET` for a query.
+/// A resource path for an operation. Commands use `POST` and queries use `GET`.
 #[derive(Debug)]
 pub struct Resource {
     pub operation: OperationName,
-    /// The path. Names in braces are members of the input.
+    /// The path. Names in braces are input fields.
     pub path: &'static str,
 }
 
 impl Resource {
-    /// Members of the input that are in the path.
+    /// Returns the input fields that are path parameters.
     pub fn in_path(&self) -> &'static [&'static str] {
         if self.path.contains("{stepId}") {
             &["executionId", "stepId"]

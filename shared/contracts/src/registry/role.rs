@@ -1,4 +1,4 @@
-//! Roles: named sets of grants that people usually hold together.
+//! Roles: named sets of grants that are typically assigned together.
 
 use std::{borrow::Cow, fmt, str::FromStr};
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use super::grant::Grant;
 use crate::facts::ActorType;
 
-/// A text that is not a role.
+/// A string that is not a known role.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown role `{unknown}`: use one of {}", Role::ALL.map(Role::as_str).join(", "))]
 pub struct UnknownRole {
@@ -28,7 +28,7 @@ macro_rules! roles {
                 match self { $(Self::$name => $text),+ }
             }
 
-            /// The task of a person or program with this role.
+            /// Returns a description of what a principal with this role does.
             pub const fn what(self) -> &'static str {
                 match self { $(Self::$name => $what),+ }
             }
@@ -40,35 +40,35 @@ macro_rules! roles {
     };
 }
 
-// No role can both ask and vote, and an administrator can do neither. `act-as`, the grant to act
-// for others, is in no role: it is given by name.
+// No role can both submit and approve, and an administrator can do neither. No role includes `act-as`, which must
+// be granted explicitly.
 roles! {
-    Viewer = "viewer", "looks at everything but payloads" [
+    Viewer = "viewer", "reads everything except payloads" [
         ExecutionRead TraceRead PolicyRead SkillRead ScheduleList
     ];
-    Submitter = "submitter", "asks for something to be done, and calls it off" [
+    Submitter = "submitter", "submits and cancels intents" [
         IntentSubmit PlanCompile PlanDraft PlanVerify ExecutionStart ExecutionCancel ExecutionSignal
         ExecutionRead TraceRead PolicyRead SkillRead ScheduleCreate ScheduleList ScheduleDisable
     ];
-    Planner = "planner", "drafts plans for intents, as an outside planner" [
+    Planner = "planner", "drafts plans for intents, as an external planner" [
         PlanDraft ExecutionRead SkillRead
     ];
-    Worker = "worker", "reports what became of the steps that it was given" [
+    Worker = "worker", "reports the results of the steps assigned to it" [
         StepReport
     ];
-    Approver = "approver", "votes, having seen what is voted on" [
+    Approver = "approver", "reviews and votes on pending approvals" [
         ExecutionApprove ExecutionComment ExecutionRead TraceRead TracePayloads PolicyRead SkillRead
         ScheduleList
     ];
-    Operator = "operator", "keeps what runs going, holds it back, and calls it off" [
+    Operator = "operator", "monitors, pauses, retries and cancels executions" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads PolicyRead SkillRead HealthRead
         IncidentResolve NoticeRead ScheduleList ScheduleDisable
     ];
-    Auditor = "auditor", "checks what happened, and takes the evidence with him" [
+    Auditor = "auditor", "reviews the audit trail and exports evidence" [
         ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead ScheduleList
     ];
-    Admin = "admin", "decides by which policy and with which skills, and who is told" [
+    Admin = "admin", "manages policies, skills and notifications" [
         PlanVerify ExecutionStart ExecutionCancel ExecutionPause ExecutionRetry ExecutionResolve HoldSet
         ExecutionSignal ExecutionRead TraceRead TracePayloads EvidenceRead PolicyRead SkillRead
         HealthRead IncidentResolve PolicyActivate SkillInstall SkillDisable NoticeSet NoticeRead
@@ -77,8 +77,8 @@ roles! {
 }
 
 impl Role {
-    /// The grants that the role gives a principal of this type. An agent has work done at set times
-    /// only if its credential names that grant: nobody may be looking then.
+    /// Returns the grants that the role gives to a principal of this type. An agent can create schedules only if
+    /// its credential lists that grant explicitly, because scheduled runs may be unsupervised.
     pub fn grants_for(self, kind: ActorType) -> impl Iterator<Item = Grant> {
         let is_given =
             move |grant: &Grant| kind != ActorType::Agent || *grant != Grant::ScheduleCreate;

@@ -1,17 +1,17 @@
-//! The rule by which requests are divided between the services. A reverse proxy that puts both
-//! under one address needs nothing else.
+//! The rule for routing requests to services. It is all that a reverse proxy needs to serve intake and the
+//! projector at one address.
 
 use super::{Kind, OperationName, RESOURCES, Resource};
 use crate::subject::ROOT;
 
-/// Published descriptions of the API, which are outside [`PREFIX`].
+/// The paths of the published API descriptions, which are outside [`PREFIX`].
 pub const PUBLISHED: [&str; 2] = ["/openapi.json", "/asyncapi.json"];
 
 /// The prefix of every operation and resource.
 pub const PREFIX: &str = "/v1/";
 
-/// The pages of the browser console. The projector serves the same document at each, and the script
-/// in it shows what the path names.
+/// The pages of the web console. The projector serves the same document for each, and its script renders the page
+/// for the path.
 pub const PAGES: [&str; 11] = [
     "/",
     "/executions",
@@ -29,28 +29,27 @@ pub const PAGES: [&str; 11] = [
 /// The scripts, styles and images of these pages.
 pub const ASSETS: &str = "/assets/{file}";
 
-/// The path where a browser signs in and out. The projector serves it too.
+/// The path for browser sign-in and sign-out, also served by the projector.
 pub const SESSION: &str = "/session";
 
-/// The path that sends a browser to an identity provider, and the one at which it comes back.
+/// The path that redirects a browser to an identity provider, and the callback path.
 pub const SIGN_IN: &str = "/session/oidc";
 pub const SIGN_IN_ANSWER: &str = "/session/oidc/callback";
 
-/// Returns true for the pages of the browser console.
+/// Returns whether the path is a page of the web console.
 pub fn is_page(path: &str) -> bool {
     PAGES.iter().any(|page| fits(page, path))
 }
 
-/// Returns true for the paths of the browser console, which are outside the API.
+/// Returns whether the path belongs to the web console, which is outside the API.
 pub fn is_of_console(path: &str) -> bool {
     let paths = PAGES.iter();
     let paths = paths.chain([&ASSETS, &SESSION, &SIGN_IN, &SIGN_IN_ANSWER]);
     paths.into_iter().any(|wanted| fits(wanted, path))
 }
 
-/// The kind of operation that a request belongs to. Queries go to the projector, whatever their
-/// method. Any other `POST` is a command and goes to intake. Returns `None` for a path outside the
-/// API.
+/// Returns the kind of operation that a request belongs to, or `None` for a path outside the API. Queries go to the
+/// projector regardless of method. Any other `POST` is a command and goes to intake.
 pub fn served_by(method: &str, path: &str) -> Option<Kind> {
     if PUBLISHED.contains(&path) {
         return Some(Kind::Query);
@@ -63,17 +62,17 @@ pub fn served_by(method: &str, path: &str) -> Option<Kind> {
     }
 }
 
-/// The operation with this name, with or without the leading `controlPlane.`.
+/// Returns the operation with this name, with or without the `controlPlane.` prefix.
 pub fn operation(name: &str) -> Option<OperationName> {
     OperationName::parse(name).or_else(|| OperationName::parse(&format!("{ROOT}.{name}")))
 }
 
-/// The resource at this path.
+/// Returns the resource that matches this path.
 pub fn resource(path: &str) -> Option<&'static Resource> {
     RESOURCES.iter().find(|resource| fits(resource.path, path))
 }
 
-/// Compares a path with a pattern, in which a name in braces stands for any part.
+/// Matches a path against a pattern in which a name in braces matches any segment.
 fn fits(pattern: &str, path: &str) -> bool {
     let mut parts = path.split('/');
     let mut wanted = pattern.split('/');
@@ -87,7 +86,7 @@ fn fits(pattern: &str, path: &str) -> bool {
 }
 
 impl Resource {
-    /// The HTTP method of the resource.
+    /// Returns the HTTP method of the resource.
     pub fn method(&self) -> &'static str {
         match self.operation.entry().kind {
             Kind::Command => "POST",

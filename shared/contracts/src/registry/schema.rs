@@ -6,31 +6,30 @@ use serde_json::Value;
 use super::section::{Section, VERSION};
 use crate::{event::EventName, subject::ROOT};
 
-/// The event's key in the contract, which is also its `ce-type`, such as
-/// `controlPlane.plan.compiled`.
+/// Returns the event's key in the contract, such as `controlPlane.plan.compiled`. It is also the event's `ce-type`.
 pub fn event_key(event: EventName) -> String {
     format!("{ROOT}.{event}")
 }
 
-/// The `dataschema` of a complete `CloudEvent`.
+/// Returns the `dataschema` of a complete `CloudEvent`.
 pub fn event_schema_id(event: EventName) -> String {
     format!("urn:control-plane:schema:{}:{VERSION}", event_key(event))
 }
 
-/// The JSON Schema of an event's payload, as published.
+/// Returns the published JSON Schema of an event's payload.
 pub fn event_schema(event: EventName) -> Schema {
     let mut schema = event.schema();
     schema.insert("$id".to_owned(), event_schema_id(event).into());
     schema.insert("title".to_owned(), event_key(event).into());
     if let Some(required) = required_by_reference(event) {
-        // Members that this project adds to an event of the reference contract are optional for its
-        // readers, although this control plane always writes them.
+        // Fields that this project adds to a reference contract event are optional for readers, although this
+        // control plane always writes them.
         schema.insert("required".to_owned(), required.to_vec().into());
     }
     schema
 }
 
-/// The JSON Schema of an operation's input or output, as published.
+/// Returns the published JSON Schema of an operation's input or output.
 pub(super) fn of<T: JsonSchema>(key: &str, side: &str) -> Schema {
     let mut schema = schemars::schema_for!(T);
     let id = format!("urn:control-plane:schema:{key}.{side}:{VERSION}");
@@ -48,7 +47,7 @@ impl EventName {
     }
 }
 
-/// The members that the reference contract requires, for each event that it has.
+/// Returns the fields that the reference contract requires, or `None` if it does not define the event.
 fn required_by_reference(event: EventName) -> Option<&'static [&'static str]> {
     Some(match event {
         EventName::IntentReceived => &["executionId", "intentId", "receivedAt"],

@@ -1,4 +1,4 @@
-//! Lists of errors that several operations share, besides the common ones.
+//! Error lists shared by several operations, in addition to the common errors.
 
 use crate::problem::Code;
 
@@ -17,7 +17,8 @@ pub(super) const APPROVE: &[Code] = &[
     Code::ExecutionCorrupt,
 ];
 
-/// Errors of a rejection. It need not name the plan, because it lets nothing run.
+/// Errors of a vote to reject. It does not require the plan hash, because a rejection does not allow anything to
+/// run.
 pub(super) const REJECT: &[Code] = &[
     Code::ExecutionNotFound,
     Code::StepNotFound,
@@ -59,5 +60,5 @@ pub(super) const ABORT: &[Code] = &[
     Code::ExecutionCorrupt,
 ];
 
-/// Errors of a request about many executions as a whole. Each execution has an outcome of its own.
+/// Errors that fail a bulk request as a whole. Each execution also has its own outcome.
 pub(super) const MANY: &[Code] = &[Code::ActorMismatch, Code::InvalidIdempotencyKey];

@@ -1,4 +1,4 @@
-//! The table of operations. A row states only its differences from [`Operation::of`].
+//! The table of operations. Each row specifies only the values that differ from [`Operation::of`].
 
 use schemars::Schema;
 
@@ -13,12 +13,11 @@ use crate::{
     registry::schema,
 };
 
-/// Declares operations by name, with their keys, the types of their inputs and outputs, and their
-/// grants.
+/// Declares operations with their names, keys, input and output types, and grants.
 macro_rules! operations {
     ($($name:ident = $key:literal, $input:ty => $output:ty,
         $kind:ident($grant:expr) { $($row:tt)* })+) => {
-        /// The name of an operation that is served.
+        /// The name of an implemented operation.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum OperationName { $($name),+ }
 
