@@ -1,11 +1,11 @@
-//! Schedules: intents that are submitted at set times, in the name of whoever created the schedule.
+//! Schedules: intents that are submitted at set times on behalf of the schedule's creator.
 //!
-//! Only its definition is an aggregate. Each run is an execution like any other, whose id follows from the
-//! schedule and the time.
+//! Only the definition is an aggregate. Each run is an ordinary execution whose ID is derived from the schedule and
+//! the time.
 //!
-//! * [`timing`]: when it runs, by the clock of a place
-//! * [`run`]: what is done at such a time, and at which time next
-//! * [`shown`]: what readers see
+//! * [`timing`]: when a schedule runs, in its time zone
+//! * [`run`]: which run is due at a given time, and when the next one is
+//! * [`shown`]: the read view
 
 use std::sync::Arc;
 
@@ -25,31 +25,33 @@ pub mod run;
 pub mod shown;
 pub mod timing;
 
-/// The definitions that one id has had, one after the other.
+/// The definition history of one schedule ID.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Schedule {
     pub head: Option<Head>,
-    /// The last definition, disabled or not.
+    /// The latest definition, whether or not it is disabled.
     pub last: Option<Definition>,
-    /// The definition before it.
+    /// The previous definition.
     pub replaced: Option<Definition>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Definition {
     pub created: Arc<ScheduleCreated>,
-    /// The event that created it. The ids of its runs follow from this.
+    /// The event that created the definition. Run IDs are derived from it.
     pub event: EventId,
     pub version: u64,
     pub disabled: Option<Arc<ScheduleDisabled>>,
 }
 
-/// The reason why a request is refused.
+/// The reason why a request was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
-    #[error("`{id}` is another schedule, of `{owner}`")]
+    #[error(
+        "schedule `{id}` already exists with a different definition or owner; it is owned by `{owner}`"
+    )]
     Exists { id: ScheduleId, owner: PrincipalId },
-    #[error("there is no schedule `{0}`")]
+    #[error("schedule `{0}` not found")]
     NotFound(ScheduleId),
 }
 
@@ -78,14 +80,14 @@ impl Schedule {
         events.into_iter().fold(Self::default(), Self::evolve)
     }
 
-    /// The definition by which intents are submitted now.
+    /// Returns the current definition, unless it is disabled.
     pub fn active(&self) -> Option<&Definition> {
         self.last.as_ref().filter(|last| last.disabled.is_none())
     }
 }
 
-/// Creates a schedule. Appends nothing if the same one is there already. Another one stays, unless it is
-/// disabled or to be replaced.
+/// Creates a schedule. Appends nothing if an identical one exists. A different one is replaced only if it is
+/// disabled or `replaces` is set.
 pub fn create(
     schedule: &Schedule,
     wanted: ScheduleCreated,
@@ -101,7 +103,7 @@ pub fn create(
     }
 }
 
-/// Compares what two people want, and who wants it. The owner's grants may have changed since.
+/// Compares two definitions and their owners. Grants are ignored because they may have changed.
 fn is_same(created: &ScheduleCreated, wanted: &ScheduleCreated) -> bool {
     let as_created = ScheduleCreated {
         by: created.by.clone(),
@@ -112,7 +114,7 @@ fn is_same(created: &ScheduleCreated, wanted: &ScheduleCreated) -> bool {
     created.by.id == wanted.by.id && *created == as_created
 }
 
-/// Disables a schedule. Appends nothing if it is disabled already: the first reason stands.
+/// Disables a schedule. Appends nothing if it is already disabled, so the original reason is kept.
 pub fn disable(
     schedule: &Schedule,
     id: &ScheduleId,

@@ -1,10 +1,10 @@
-//! JSON Schema, as skills use it for inputs, outputs and parameters. Schemas stand alone: all their
-//! references must lead to parts of the same schema.
+//! JSON Schema support for skill inputs, outputs and parameters. Schemas must be self-contained: every reference
+//! must resolve within the same schema.
 //!
-//! * `cost`: limits the work of checking an instance
-//! * `look_around`: limits patterns that take longer than others
-//! * `references`: resolves the references of a schema
-//! * [`findings`]: describes the faults of a document in words
+//! * `cost`: bounds the cost of validating an instance
+//! * `look_around`: bounds patterns that need backtracking
+//! * `references`: resolves a schema's references
+//! * [`findings`]: turns validation errors into readable messages
 
 mod cost;
 pub mod findings;
@@ -22,7 +22,7 @@ use contracts::canonical::decimal;
 use jsonschema::{PatternOptions, Validator};
 use serde_json::Value;
 
-/// One place where an instance does not fit its schema.
+/// A schema violation at one location in an instance.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fault {
     /// JSON pointer into the instance.
@@ -33,24 +33,25 @@ pub struct Fault {
 
 /// A schema that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("not a usable JSON Schema: {0}")]
+#[error("invalid JSON Schema: {0}")]
 pub struct InvalidSchema(pub String);
 
-/// Maximum number of faults reported for one instance.
+/// Maximum number of violations reported for one instance.
 const FAULTS_MAX: usize = 50;
 
-/// The budget that each pattern uses, if all patterns of its schema are small.
+/// The memory charged per pattern if all patterns of its schema are small.
 pub const SMALL_PATTERN_BYTES: usize = 128 * 1024;
 
-/// Maximum sizes of a small and of a large compiled pattern, in bytes. The pattern of an e-mail
-/// address takes 30 KiB. Sixty letters of any script take 3 MiB and 30 ms.
+/// Maximum sizes of a small and a large compiled pattern, in bytes. An email address pattern takes 30 KiB. A
+/// pattern for 60 Unicode letters takes 3 MiB and 30 ms.
 const PATTERN_BYTES: [usize; 2] = [SMALL_PATTERN_BYTES, 4 * 1024 * 1024];
 
 /// Limit on the compiled patterns of one schema, in bytes: 512 small ones, or 16 large ones. It bounds the memory
 /// of a validator.
 pub const PATTERNS_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// Limit on the compiled patterns of all schemas of a manifest. It bounds the time to verify one.
+/// Returns the limit on the compiled patterns of all schemas in a manifest. It bounds the time to verify a
+/// manifest.
 pub const fn manifest_patterns_bytes_max(rules: u32) -> usize {
     if rules < 3 {
         PATTERNS_BYTES_MAX
@@ -59,13 +60,13 @@ pub const fn manifest_patterns_bytes_max(rules: u32) -> usize {
     }
 }
 
-/// The forms of schemas that are accepted. Replay keeps the older form, so that a schema that was
-/// refused once is refused again.
+/// The accepted schema dialect. Replay uses the older dialect for older events, so that a rejected schema is
+/// rejected again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Spelling {
-    /// Rules 1: patterns that do not look around, and references written out from the root.
+    /// Rules 1: no lookaround in patterns, and only references that are pointers from the root.
     Strict,
-    /// Rules 2 and later: schemas in the forms that common tools write.
+    /// Rules 2 and later: also the forms that common schema generators produce.
     #[default]
     Usual,
 }
@@ -76,26 +77,26 @@ impl Spelling {
     }
 }
 
-/// Checks that `schema` can be used, that it stands alone, and that the work of checking by it is
-/// bounded. Its meaning never depends on the network. `room` is the memory left for patterns, in
-/// bytes, and is reduced by the patterns of this schema.
+/// Checks that `schema` is valid and self-contained, and that its validation cost is bounded. A schema never
+/// depends on the network. `room` is the remaining memory for patterns, in bytes, and is reduced by this schema's
+/// patterns.
 pub fn check(schema: &Value, room: &mut usize) -> Result<(), InvalidSchema> {
     check_spelt(Spelling::Usual, schema, room)
 }
 
-/// Checks a schema like [`check`], in one of the two spellings.
+/// Like [`check`], but for the given dialect.
 pub fn check_spelt(
     spelling: Spelling,
     schema: &Value,
     room: &mut usize,
 ) -> Result<(), InvalidSchema> {
     if !matches!(schema, Value::Object(_) | Value::Bool(_)) {
-        return Err(InvalidSchema("a JSON Schema is an object".to_owned()));
+        return Err(InvalidSchema("a JSON Schema must be an object".to_owned()));
     }
     let patterns = cost::patterns(schema, spelling).map_err(InvalidSchema)?;
     let looks_around =
         spelling == Spelling::Usual && look_around::are_bounded(schema).map_err(InvalidSchema)?;
-    let mut fault = "the patterns of the manifest are too many, or too large".to_owned();
+    let mut fault = "the manifest has too many patterns, or they are too large".to_owned();
     for each in PATTERN_BYTES {
         let Some(left) = room
             .checked_sub(patterns * each)
@@ -121,8 +122,8 @@ pub fn check_spelt(
     Err(InvalidSchema(fault))
 }
 
-/// Compiles a schema whose patterns run in linear time. Publishers write the patterns and callers
-/// choose the texts, so slower patterns would be a risk.
+/// Compiles a schema whose patterns run in linear time. Publishers write the patterns and callers choose the input,
+/// so slower patterns would be a denial-of-service risk.
 fn compile(schema: &Value, pattern_bytes: usize) -> Result<Validator, InvalidSchema> {
     jsonschema::options()
         .with_pattern_options(PatternOptions::regex().size_limit(pattern_bytes))
@@ -130,7 +131,7 @@ fn compile(schema: &Value, pattern_bytes: usize) -> Result<Validator, InvalidSch
         .map_err(|error| InvalidSchema(error.to_string().chars().take(300).collect()))
 }
 
-/// Compiles a schema whose patterns look around. They are matched by trying, at most `tries` times.
+/// Compiles a schema whose patterns use lookaround. Matching backtracks at most `tries` times.
 fn compile_trying(
     schema: &Value,
     pattern_bytes: usize,
@@ -145,7 +146,7 @@ fn compile_trying(
         .map_err(|error| InvalidSchema(error.to_string().chars().take(300).collect()))
 }
 
-/// Returns every fault of `instance`, sorted.
+/// Returns the schema violations in `instance`, sorted.
 pub fn faults(schema: &Value, instance: &Value) -> Result<Vec<Fault>, InvalidSchema> {
     let instance = &*decimal::approximated(instance);
     let validator = compiled(schema, instance)?;
@@ -155,7 +156,7 @@ pub fn faults(schema: &Value, instance: &Value) -> Result<Vec<Fault>, InvalidSch
         .map(|error| Fault {
             path: error.instance_path().to_string(),
             keyword: error.kind().keyword().to_owned(),
-            // The message leaves out the instance, which may hold confidential data.
+            // Mask the instance, which may contain confidential data.
             message: error.masked().to_string(),
         })
         .collect();
@@ -163,19 +164,19 @@ pub fn faults(schema: &Value, instance: &Value) -> Result<Vec<Fault>, InvalidSch
     Ok(faults)
 }
 
-/// Number of compiled schemas to keep. In most installations this covers the actions in use.
+/// Capacity of the compiled schema cache. In most installations this covers all actions in use.
 const COMPILED_MAX: usize = 256;
 
 thread_local! {
-    /// Compiled schemas by their text. The result follows from the text alone, so this cache
-    /// affects no decision. Compiling costs ten times as much as a check.
+    /// Compiled schemas, keyed by their JSON text. Compiling costs ten times as much as validating. The result
+    /// depends only on the text, so the cache cannot affect a decision.
     static COMPILED: RefCell<HashMap<String, Compiled>> = RefCell::default();
 }
 
-/// A compiled schema that instances are checked against.
+/// A compiled schema.
 enum Compiled {
     Linear(Rc<Validator>),
-    /// Validators by the number of times that their patterns may be tried.
+    /// Validators, keyed by their backtracking limit.
     Trying(BTreeMap<usize, Rc<Validator>>),
 }
 
@@ -223,8 +224,8 @@ fn compiled(schema: &Value, instance: &Value) -> Result<Rc<Validator>, InvalidSc
     })
 }
 
-/// Returns the part of `schema` that describes the place at `pointer`, as far as `properties`,
-/// `additionalProperties` and `items` show it.
+/// Returns the subschema for the value at `pointer`, as far as it can be determined from `properties`,
+/// `additionalProperties` and `items`.
 pub fn at<'a>(schema: &'a Value, pointer: &str) -> Described<'a> {
     let mut schema = schema;
     for token in tokens(pointer) {
@@ -236,13 +237,13 @@ pub fn at<'a>(schema: &'a Value, pointer: &str) -> Described<'a> {
     Described::As(schema)
 }
 
-/// The description that a schema gives of a place in its instances.
+/// What a schema specifies about a path in its instances.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Described<'a> {
     As(&'a Value),
-    /// The schema says nothing about the place.
+    /// The schema does not constrain the path.
     Open,
-    /// No valid instance has this place.
+    /// The path cannot exist in a valid instance.
     Absent,
 }
 
@@ -276,7 +277,7 @@ fn scalar_or_open(schema: &Value) -> Described<'_> {
     }
 }
 
-/// The JSON types that a schema names, or an empty list if it names none.
+/// Returns the JSON types that a schema specifies, or an empty list if it specifies none.
 pub fn types(schema: &Value) -> Vec<&str> {
     match schema.get("type") {
         Some(Value::String(one)) => vec![one.as_str()],
@@ -285,7 +286,7 @@ pub fn types(schema: &Value) -> Vec<&str> {
     }
 }
 
-/// The JSON type of a value.
+/// Returns the JSON type of a value.
 pub fn type_of(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
@@ -298,8 +299,7 @@ pub fn type_of(value: &Value) -> &'static str {
     }
 }
 
-/// Returns `value` with the members that are absent and have a `default` in `schema`, as far as
-/// `properties` show it.
+/// Returns `value` with missing fields set to their `default` in `schema`. Only `properties` is followed.
 pub fn with_defaults(schema: &Value, value: &Value) -> Value {
     let mut value = value.clone();
     fill(schema, &mut value);
@@ -321,8 +321,7 @@ fn fill(schema: &Value, value: &mut Value) {
     }
 }
 
-/// Returns whether a value of one of the producer's types can also be of one of the consumer's
-/// types.
+/// Returns whether the producer's and the consumer's types overlap.
 pub fn may_fit(producer: &Value, consumer: &Value) -> bool {
     let (from, to) = (types(producer), types(consumer));
     from.is_empty()
@@ -334,7 +333,7 @@ pub fn may_fit(producer: &Value, consumer: &Value) -> bool {
         })
 }
 
-/// The tokens of a JSON pointer, unescaped.
+/// Returns the unescaped tokens of a JSON pointer.
 pub fn tokens(pointer: &str) -> impl Iterator<Item = String> {
     pointer
         .split('/')
@@ -342,7 +341,7 @@ pub fn tokens(pointer: &str) -> impl Iterator<Item = String> {
         .map(|token| token.replace("~1", "/").replace("~0", "~"))
 }
 
-/// `pointer` with one more token.
+/// Appends a token to a JSON pointer.
 pub fn join(pointer: &str, token: &str) -> String {
     format!("{pointer}/{}", token.replace('~', "~0").replace('/', "~1"))
 }

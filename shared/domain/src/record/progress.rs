@@ -1,5 +1,5 @@
-//! The progress of each step, for its readers: its place in the plan, when it was blocked, begun and ended,
-//! and who voted on it. The state of an execution does not hold this, because no decision depends on it.
+//! The progress of each step, for display: its position in the plan, when it was blocked, started and finished, and
+//! who voted on it. The execution state omits this because no decision depends on it.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ use contracts::{
 pub struct Progress {
     steps: BTreeMap<StepId, Moves>,
     paused: Option<Pause>,
-    /// The time since which no step begins any more.
+    /// The time at which the execution stopped starting steps.
     stopped_at: Option<Timestamp>,
 }
 
@@ -47,10 +47,10 @@ impl Progress {
         progress
     }
 
-    /// Applies the next event of an unbroken history.
+    /// Applies the next event of a valid history.
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "only what moves a step counts here"
+        reason = "only events that change a step's progress matter here"
     )]
     pub fn take(&mut self, event: &Event) {
         match event {
@@ -122,7 +122,7 @@ impl Progress {
         }
     }
 
-    /// Adds the progress of each step to its state.
+    /// Adds the progress of each step to the record.
     pub fn tell(&self, record: &mut ExecutionRecord) {
         record.paused = self
             .paused
@@ -136,7 +136,7 @@ impl Progress {
             step.needs = Some(moves.needs.clone());
             step.blocked_at = moves.blocked_at;
             step.started_at = moves.started_at;
-            // A step that waited for votes in vain has no end of its own.
+            // A step that was never approved has no end event, so use the time of the stop.
             let given_up_at = self
                 .stopped_at
                 .filter(|_| step.status == StepStatus::Failed);
@@ -154,7 +154,7 @@ impl Progress {
         }
     }
 
-    /// Forgets what the next run does again. What was completed or skipped stays so.
+    /// Resets the steps that the next run repeats. Completed and skipped steps keep their progress.
     fn begin_again(&mut self) {
         self.stopped_at = None;
         self.paused = None;
@@ -168,7 +168,7 @@ impl Progress {
     }
 }
 
-/// Puts each step after those that it waits for, and otherwise in the order of their ids.
+/// Orders the steps topologically, breaking ties by ID.
 fn planned(plan: &Plan) -> BTreeMap<StepId, Moves> {
     let mut steps: BTreeMap<StepId, Moves> = BTreeMap::new();
     for order in 0.. {

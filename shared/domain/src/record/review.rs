@@ -1,4 +1,4 @@
-//! What approvers are shown of a step that waits for votes. The API and notices both take it from here.
+//! What approvers are shown about a step that is awaiting approval. Shared by the API and notifications.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +15,14 @@ use serde_json::Value;
 
 use crate::execution::{Block, EffectiveStep, Known, Stage, Step};
 
-/// The number of comments that accompany each approval request. A list may have hundreds of requests.
+/// Maximum number of comments included with each approval request. A list may contain hundreds of requests.
 const COMMENTS_MAX: usize = 5;
 
-/// The subject of a vote.
+/// The details that an approver reviews.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Review<'a> {
     pub step: &'a PlanStep,
-    /// Absent unless they are the inputs that a vote is bound to.
+    /// `None` unless the inputs match the digest that votes are bound to.
     pub inputs: Option<Value>,
     pub amount: Option<&'a Amount>,
     pub changes: Vec<InputChange>,
@@ -69,13 +69,13 @@ pub(super) fn comments(known: &Known) -> impl Iterator<Item = Comment> {
     })
 }
 
-/// The block of a step that a vote would still count for.
+/// Returns the step's block if it is still accepting votes.
 pub(super) fn awaited_votes<'a>(known: &Known, step: &'a Step) -> Option<&'a Block> {
     let under_way = matches!(known.stage, Stage::Running(_)) && known.moves(step);
     under_way.then(|| step.open_block()).flatten()
 }
 
-/// The blocks that wait for votes, by step.
+/// Returns the blocks that are awaiting votes, by step.
 pub fn open_approvals(known: &Known) -> BTreeMap<StepId, &Block> {
     let steps = known.steps().into_iter().flatten();
     steps
@@ -83,7 +83,7 @@ pub fn open_approvals(known: &Known) -> BTreeMap<StepId, &Block> {
         .collect()
 }
 
-/// The terms of a vote.
+/// Returns the terms and votes of an open approval request.
 pub fn approval(known: &Known, block: &Block) -> OpenApproval {
     let opened = &block.opened;
     let deputies: Vec<_> = opened.approval.periods(opened.blocked_at).collect();

@@ -1,4 +1,4 @@
-//! What a run takes back, and what it does not.
+//! Which effects a rollback reverses, and which it leaves in place.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,8 @@ use contracts::{ids::StepId, manifest::Effect};
 
 use crate::execution::{Known, StepState};
 
-/// The steps that change something and that nothing undoes. `None` for a plan that undoes nothing.
+/// Returns the steps with side effects and no compensation. Returns `None` for a plan without any compensation
+/// steps.
 pub(super) fn never(known: &Known) -> Option<Vec<StepId>> {
     let plan = &known.compiled()?.plan;
     let undone: BTreeSet<&StepId> = plan
@@ -28,14 +29,14 @@ pub(super) fn never(known: &Known) -> Option<Vec<StepId>> {
     (!never.is_empty()).then_some(never)
 }
 
-/// The compensations that a failed execution has not finished.
+/// Returns the unfinished compensations of a failed execution.
 pub(super) fn unfinished(known: &Known) -> Option<Vec<StepId>> {
     let run = known.run().filter(|_| known.is_ended())?;
     let steps: Vec<StepId> = run.unfinished_compensations().cloned().collect();
     (!steps.is_empty()).then_some(steps)
 }
 
-/// Says which step was done and could not be undone, and why.
+/// Describes the first step whose effect could not be compensated, and why.
 pub(super) fn in_vain(known: &Known) -> Option<String> {
     let steps = known.steps()?;
     let mut undoing = steps.values().filter_map(|step| {
@@ -50,13 +51,13 @@ pub(super) fn in_vain(known: &Known) -> Option<String> {
         }
         if was_done {
             return Some(format!(
-                "step `{id}` was done, and not undone: {}",
+                "step `{id}` completed and was not compensated: {}",
                 step.why_not_done()?
             ));
         }
         let why = step.why_not_done().filter(|_| !undone.doubts.is_empty())?;
         Some(format!(
-            "step `{id}` was not undone, and may have taken effect: {why}"
+            "step `{id}` may have taken effect and was not compensated: {why}"
         ))
     });
     undoing.next()

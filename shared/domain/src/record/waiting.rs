@@ -1,4 +1,4 @@
-//! The outside events that an execution waits for.
+//! The external events that an execution is waiting for.
 
 use std::collections::BTreeSet;
 
@@ -7,8 +7,8 @@ use contracts::{operations::execution::WaitingFor, plan::Verdict};
 use super::open_approvals;
 use crate::execution::{Known, Run, Stage, StepState, steps};
 
-/// Returns an empty set if the services have the next move, and after the end of the execution. While
-/// it stops, only the steps wait that undo others.
+/// Returns what the execution is waiting for. The set is empty if a service acts next or the execution has
+/// finished. While it is stopping, only compensation steps are considered.
 pub fn of(known: &Known) -> BTreeSet<WaitingFor> {
     if known.stop.is_some() && !matches!(known.stage, Stage::Running(_)) {
         return BTreeSet::new();

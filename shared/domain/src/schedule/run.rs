@@ -1,4 +1,4 @@
-//! The runs of a schedule: which are due, and the intent of each.
+//! The runs of a schedule: which are due, and the intent for each.
 
 use std::collections::VecDeque;
 
@@ -30,30 +30,30 @@ use crate::{
     },
 };
 
-/// The most runs that are made up for after an outage. A schedule for every minute would otherwise bring
-/// more than a thousand at once.
+/// Maximum number of catch-up runs after an outage. Otherwise a schedule that runs every minute could submit more
+/// than 1,000 at once.
 pub const MADE_UP_MAX: usize = 10;
 
-/// The number up to which missed runs are counted. Nobody needs to know it more exactly, and an outage may
-/// have lasted for months.
+/// Missed runs are counted only up to this number. An outage may have lasted months, and an exact count is not
+/// needed.
 const COUNTED_MAX: usize = 1000;
 
-/// The work that a wake-up of a schedule leads to.
+/// The work that is due when a schedule's timer fires.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Due {
-    /// The time whose intent is submitted now.
+    /// The scheduled time of the run to submit now.
     pub run: Option<Timestamp>,
-    /// The runs that are not made up for.
+    /// The runs that will not be caught up.
     pub missed: Option<Missed>,
-    /// The next time. Absent if there is none.
+    /// The next scheduled time, if any.
     pub next: Option<Timestamp>,
 }
 
-/// Runs in a row that were not submitted in time.
+/// Consecutive runs that were not submitted in time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Missed {
     pub first: Timestamp,
-    /// The time at which this was noticed, or of the first run that is made up for.
+    /// The time of the first catch-up run, or else the time at which the miss was detected.
     pub before: Timestamp,
     /// At most [`COUNTED_MAX`].
     pub count: usize,
@@ -74,16 +74,16 @@ impl std::fmt::Display for Missed {
         let runs = count(*missed as u64, "run");
         write!(
             f,
-            "{more}{runs} from {first} to {before} never began: no intake was there to submit them, and they are \
-             too late to be made up for"
+            "{more}{runs} from {first} to {before} never started: the intake service was unavailable, and \
+             it is too late to catch up"
         )
     }
 }
 
-/// Decides what a wake-up leads to that was set for `at` and comes at `now`.
+/// Determines the work for a timer that was set for `at` and fired at `now`.
 ///
-/// `at` need not be a time of the schedule. It is the instant of its creation for the first wake-up, and any
-/// other if the next time is more than a year ahead.
+/// `at` need not be a scheduled time. It is the creation time for the first timer, and an arbitrary time if the
+/// next run is more than a year away.
 pub fn due(created: &ScheduleCreated, timing: &Timing, at: Timestamp, now: Timestamp) -> Due {
     let now = now.max(at);
     let is_time = at > created.created_at && timing.is_at(at);
@@ -97,7 +97,7 @@ pub fn due(created: &ScheduleCreated, timing: &Timing, at: Timestamp, now: Times
     };
     let window = i64::try_from(created.catch_up_ms).unwrap_or(i64::MAX);
     let earliest = Timestamp::from_millis(now.as_millis().saturating_sub(window));
-    // The last ones within the window.
+    // Keep the most recent runs within the catch-up window.
     let mut late = VecDeque::with_capacity(MADE_UP_MAX + 1);
     for time in from(timing, first.max(earliest)).take_while(|time| *time <= now) {
         late.push_back(time);
@@ -121,20 +121,20 @@ pub fn due(created: &ScheduleCreated, timing: &Timing, at: Timestamp, now: Times
     }
 }
 
-/// The times from an instant on.
+/// Returns the scheduled times at or after `instant`.
 fn from(timing: &Timing, instant: Timestamp) -> impl Iterator<Item = Timestamp> {
     timing.times(Timestamp::from_millis(instant.as_millis() - 1))
 }
 
-/// The execution of the run at a time. `created` is the event that defined the schedule. Each time of a
-/// definition has exactly one execution, however often it is submitted.
+/// Derives the execution ID for the run at `at`. `created` is the event that defined the schedule. Each scheduled
+/// time of a definition has exactly one execution, however often it is submitted.
 pub fn execution(
     workspace: &WorkspaceId,
     schedule: &ScheduleId,
     created: EventId,
     at: Timestamp,
 ) -> ExecutionId {
-    /// A namespace of this project, drawn at random once.
+    /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x3c9e_41d7_b0a6_4f58_a2d3_7e60_95c8_1b4f);
     let parts = [
         workspace.as_str(),
@@ -145,8 +145,8 @@ pub fn execution(
     ExecutionId::of(named(&NAMESPACE, parts))
 }
 
-/// The intent of the run at a time. `after` is an earlier run that is under way, if this one is left out for
-/// it.
+/// Builds the intent for the run at `at`. `after` is set if this run is skipped because that earlier run is still
+/// active.
 pub fn submission(
     created: &ScheduleCreated,
     owner: Actor,
@@ -160,7 +160,7 @@ pub fn submission(
         text: created.text.clone(),
         metadata: created.metadata.clone(),
         draft: created.draft.clone().map(Value::Object),
-        // What is left out must not begin before it is cancelled.
+        // A skipped run must not start before it is canceled.
         start: if after.is_some() {
             Start::Manual
         } else {
@@ -176,8 +176,8 @@ pub fn submission(
     }
 }
 
-/// Submits the intent of a run, and cancels it at once if it is left out. Whoever submitted it first has
-/// decided whether it is.
+/// Submits the intent for a run, and cancels it immediately if the run is skipped. The first submission determines
+/// whether it is.
 pub fn submit(
     state: &Execution,
     id: ExecutionId,
@@ -213,12 +213,12 @@ fn left_out(occurrence: Option<&Occurrence>) -> Option<String> {
     ))
 }
 
-/// Whether an execution keeps the next run of a schedule from beginning.
+/// Returns whether an execution is still active, and so can block the schedule's next run.
 pub fn is_under_way(state: &Execution) -> bool {
     state.known().is_some_and(|known| !known.is_ended())
 }
 
-/// The faults for which the planner would refuse every run, with the skills that are installed now.
+/// Returns the findings that would make the planner reject every run, given the currently installed skills.
 pub fn faults(
     workspace: &WorkspaceId,
     created: &ScheduleCreated,
@@ -241,7 +241,7 @@ pub fn faults(
                 now,
             ) {
                 Ok((_, recorded)) => state.evolve(&recorded),
-                // What cannot be written is refused when it is stored.
+                // An event that cannot be encoded is rejected later, when it is stored.
                 Err(_) => state,
             }
         });
@@ -259,7 +259,7 @@ pub fn faults(
 /// Returns how long to postpone the run for `at`, if the previous run is unfinished only because both were missed.
 ///
 /// A missed run waits for at most one interval of the schedule. A run that takes longer would have caused the next
-/// one to be skipped without any outage. The delay grows with the time waited, from one second to one minute.
+/// one to be skipped even without an outage. The delay grows with the time waited, from one second to one minute.
 pub fn catch_up_delay(
     previous: &Execution,
     timing: &Timing,

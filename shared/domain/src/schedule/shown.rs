@@ -1,4 +1,4 @@
-//! A schedule as its readers see it.
+//! The read view of a schedule.
 
 use contracts::{
     events::intake::{ScheduleCreated, ScheduleDisabled},
@@ -8,10 +8,10 @@ use contracts::{
 
 use super::timing::Timing;
 
-/// The number of next times that readers are told: enough to see the rhythm.
+/// Number of upcoming run times to show: enough to see the pattern.
 pub const TIMES: usize = 3;
 
-/// Returns everything about a schedule but its last run, draft and metadata.
+/// Returns a schedule's summary, without its last run, draft and metadata.
 pub fn summary(
     created: &ScheduleCreated,
     disabled: Option<&ScheduleDisabled>,

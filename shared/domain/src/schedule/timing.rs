@@ -1,13 +1,13 @@
-//! When a schedule runs: a cron expression, and the place whose clock it goes by.
+//! When a schedule runs: a cron expression and its time zone.
 //!
-//! One rule covers the days on which that clock is set forward or back:
+//! Daylight saving time transitions are handled as follows:
 //!
-//! * An expression for certain hours means times of the day. Each runs once on each of its days: a time that
-//!   the clock leaves out runs right after the gap, and one that it shows twice runs the first time. Only where
-//!   the gap ends at midnight, and the next day is none of its days, a time is lost.
-//! * An expression for every hour runs on through the change, without a pause and without a repetition.
+//! * An expression with specific hours means wall-clock times, each of which runs once on each matching day. A
+//!   skipped time runs right after the gap, and a repeated time runs at its first occurrence. A run is lost only if
+//!   the gap ends at midnight and the next day does not match.
+//! * An expression for every hour continues through the transition, with no gap and no repetition.
 //!
-//! The rules of all time zones are part of the program, so every process decides the same.
+//! The time zone database is compiled in, so every process computes the same times.
 
 use std::{fmt, sync::LazyLock};
 
@@ -23,13 +23,13 @@ use croner::{
 };
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 
-/// The time zone of a schedule that names none.
+/// The default time zone of a schedule.
 pub const UTC: &str = "UTC";
 
-/// The number of wrong, missing or extra letters in a name that still counts as a typing error.
+/// Maximum edit distance at which a name is still treated as a typo.
 const SLIPS_MAX: usize = 3;
 
-/// The time zones that the program knows.
+/// The bundled time zone database.
 static ZONES: LazyLock<TimeZoneDatabase> = LazyLock::new(TimeZoneDatabase::bundled);
 
 /// The times of a schedule.
@@ -39,27 +39,27 @@ pub struct Timing {
     zone: TimeZone,
 }
 
-/// The fields of an expression, and the values that each may have.
+/// The fields of a cron expression, and the allowed values of each.
 const FIELDS: [(&str, &str); 5] = [
     ("minute", "0 to 59"),
     ("hour", "0 to 23"),
-    ("day of the month", "1 to 31 or `L` for the last"),
+    ("day of the month", "1 to 31 or `L` for the last day"),
     ("month", "1 to 12 or JAN to DEC"),
     ("day of the week", "SUN to SAT or 0 to 7"),
 ];
 
-/// The reason why a text says no times.
+/// The reason why a cron expression is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidCron {
     #[error(
-        "use five fields: minute, hour, day of the month, month, day of the week. `30 2 * * *` is every \
-         day at 02:30"
+        "use five fields: minute, hour, day of the month, month and day of the week; for example, `30 2 * * \
+         *` runs every day at 02:30"
     )]
     Fields,
     #[error("use at most {CRON_CHARS_MAX} characters")]
     Long,
     #[error(
-        "`{given}` does not say the {field}: use {values}, or such as `*`, `*/2`, `1-5` and `1,4`"
+        "`{given}` is not a valid {field}: use {values}, or a pattern such as `*`, `*/2`, `1-5` or `1,4`"
     )]
     Field {
         given: String,
@@ -67,14 +67,16 @@ pub enum InvalidCron {
         values: &'static str,
     },
     #[error(
-        "`{0}` is not known: use `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`, or five fields"
+        "unknown cron alias `{0}`: use `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`, or five fields"
     )]
     Name(String),
-    #[error("no day fits, so it would never run: look at the day and the month")]
+    #[error(
+        "the expression matches no date, so the schedule would never run: check the day and the month"
+    )]
     Never,
 }
 
-/// The reason why a text is not the name of a time zone.
+/// An unknown time zone name, with the closest match.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct UnknownZone {
     given: String,
@@ -85,16 +87,16 @@ impl fmt::Display for UnknownZone {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { given, nearest } = self;
         match nearest {
-            Some(nearest) => write!(f, "`{given}` is no time zone: is `{nearest}` meant?"),
+            Some(nearest) => write!(f, "unknown time zone `{given}`: did you mean `{nearest}`?"),
             None => write!(
                 f,
-                "`{given}` is no time zone: use the name of a place, such as `Europe/Berlin`, or `{UTC}`"
+                "unknown time zone `{given}`: use an IANA name such as `Europe/Berlin`, or `{UTC}`"
             ),
         }
     }
 }
 
-/// Reads the name of a time zone. Its case does not matter.
+/// Looks up a time zone by name, ignoring case.
 pub fn zone(name: &str) -> Result<TimeZone, UnknownZone> {
     let is_short = name.chars().count() <= TIME_ZONE_CHARS_MAX;
     let found = is_short.then(|| ZONES.get(name).ok()).flatten();
@@ -106,8 +108,7 @@ pub fn zone(name: &str) -> Result<TimeZone, UnknownZone> {
         })
 }
 
-/// The time zone that a text most likely means: one whose place it names, or one that a typing error
-/// separates from it.
+/// Returns the most likely intended time zone: one with the same city, or one within typo distance.
 fn nearest(given: &str) -> Option<String> {
     let given = given.trim().replace(' ', "_").to_lowercase();
     let place = |name: &str| name.rsplit('/').next().map(str::to_owned);
@@ -123,11 +124,11 @@ fn nearest(given: &str) -> Option<String> {
     let zones = ZONES.available().map(|name| name.to_string());
     let near = zones.map(|name| (distance(&name), name));
     let (slips, name) = near.min()?;
-    // A short text is a few letters away from any short name.
+    // Scale the threshold, because a short string is close to every short name.
     (slips <= SLIPS_MAX.min(given.len() / 3)).then_some(name)
 }
 
-/// The reason why this version of the program cannot tell the times of a schedule.
+/// The reason why this release cannot compute the times of a stored schedule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Untold {
     #[error(transparent)]
@@ -137,12 +138,12 @@ pub enum Untold {
 }
 
 impl Timing {
-    /// Reads the times of a schedule that exists.
+    /// Parses the timing of a stored schedule.
     pub fn of(created: &ScheduleCreated) -> Result<Self, Untold> {
         Ok(Self::new(&created.cron, zone(&created.time_zone)?)?)
     }
 
-    /// Reads a cron expression that goes by the clock of a zone.
+    /// Parses a cron expression to be evaluated in `zone`.
     pub fn new(expression: &str, zone: TimeZone) -> Result<Self, InvalidCron> {
         if expression.chars().count() > CRON_CHARS_MAX {
             return Err(InvalidCron::Long);
@@ -159,26 +160,27 @@ impl Timing {
             parsed(expression, FixedTimeRule::All).ok_or_else(faulty)?
         };
         let timing = Self { cron, zone };
-        // The search goes on for thousands of years, whatever the day on which it begins.
+        // The search covers thousands of years, so its starting date does not matter.
         match timing.after(Timestamp::from_millis(0)) {
             Some(_) => Ok(timing),
             None => Err(InvalidCron::Never),
         }
     }
 
-    /// The first time after an instant.
+    /// Returns the first scheduled time after `instant`.
     pub fn after(&self, instant: Timestamp) -> Option<Timestamp> {
-        // The times are whole minutes, so nothing is between an instant and its second.
+        // Scheduled times are whole minutes, so truncating to the second cannot skip one.
         let second = instant.as_millis().div_euclid(1000);
         let from = jiff::Timestamp::from_second(second).ok()?;
         let from = from.to_zoned_datetime(self.zone.clone());
         let found = self.cron.find_next_occurrence(&from, false).ok()?;
         let found = Timestamp::from_millis(found.timestamp().as_millisecond());
-        // This crate prints no later years, and would take the last instant of all for the next time.
+        // `Timestamp` is clamped to the last year that it can format, so its maximum could be mistaken for the
+        // next time.
         (found > instant).then_some(found)
     }
 
-    /// The last time up to an instant.
+    /// Returns the last scheduled time at or before `until`.
     pub fn last(&self, until: Timestamp) -> Option<Timestamp> {
         let until = jiff::Timestamp::from_second(until.as_millis().div_euclid(1000)).ok()?;
         let until = until.to_zoned_datetime(self.zone.clone());
@@ -186,28 +188,28 @@ impl Timing {
         Some(Timestamp::from_millis(found.timestamp().as_millisecond()))
     }
 
-    /// Whether the schedule runs at exactly this instant.
+    /// Returns whether the schedule runs at exactly this time.
     pub fn is_at(&self, instant: Timestamp) -> bool {
         let before = Timestamp::from_millis(instant.as_millis() - 1);
         self.after(before) == Some(instant)
     }
 
-    /// The times after an instant, in order.
+    /// Returns the scheduled times after `after`, in order.
     pub fn times(&self, after: Timestamp) -> impl Iterator<Item = Timestamp> {
         std::iter::successors(self.after(after), |last| self.after(*last))
     }
 
-    /// The time zone as its database spells it.
+    /// Returns the canonical name of the time zone.
     pub fn zone_name(&self) -> &str {
         self.zone.iana_name().unwrap_or(UTC)
     }
 
-    /// The times in words, such as `At 02:30, on Monday.`
+    /// Describes the schedule in words, such as `At 02:30, on Monday.`
     pub fn described(&self) -> String {
         self.cron.describe()
     }
 
-    /// An instant by the clock of the zone, such as `Mon 2026-03-30 02:30 CEST`.
+    /// Formats a timestamp in the schedule's time zone, such as `Mon 2026-03-30 02:30 CEST`.
     pub fn by_its_clock(&self, instant: Timestamp) -> String {
         let found = jiff::Timestamp::from_millisecond(instant.as_millis());
         found.map_or_else(
@@ -229,7 +231,7 @@ fn parsed(expression: &str, rule: FixedTimeRule) -> Option<Cron> {
 }
 
 impl InvalidCron {
-    /// Finds the field that is wrong.
+    /// Identifies the invalid field of an expression.
     fn of(expression: &str) -> Self {
         let given: Vec<&str> = expression.split_whitespace().collect();
         if given.len() != FIELDS.len() {

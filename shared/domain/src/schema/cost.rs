@@ -1,9 +1,9 @@
-//! Limits the work of checking an instance against a schema, from the schema alone. Publishers
-//! write the schemas, and every service that meets a skill checks by them.
+//! Statically bounds the cost of validating an instance against a schema. Publishers write the schemas, and every
+//! service that handles a skill validates against them.
 //!
-//! The measure is how often parts of a schema can be applied to one place of an instance, with
-//! references followed. If each of fifty definitions refers to the next one twice, a small schema
-//! is applied 2⁵⁰ times.
+//! The cost is the number of times that subschemas can be applied to one location in an instance, after following
+//! references. For example, if each of 50 definitions references the next one twice, a small schema is applied 2⁵⁰
+//! times.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -11,22 +11,21 @@ use serde_json::{Map, Value};
 
 use super::{Spelling, references::References};
 
-/// Maximum number of times that parts of a schema may be applied to one place of an instance.
+/// Maximum number of subschema applications to one location in an instance.
 const APPLIED_MAX: u64 = 10_000;
 
-/// Maximum number of parts that may apply to the same place because one contains or refers to the
-/// other. The validator calls itself once for each.
+/// Maximum length of a chain of nested or referenced subschemas that apply to the same location. The validator
+/// recurses once for each.
 const NESTED_MAX: usize = 100;
 
 /// Maximum depth of an instance.
 const DEPTH_MAX: usize = 128;
 
-/// Number of parts that are looked at, counted again for every place that they may apply to. The
-/// largest schemas have some ten thousand.
+/// Maximum number of subschemas to visit, counted once for every location that they may apply to. The largest real
+/// schemas have tens of thousands.
 const LOOKED_AT_MAX: usize = 1_000_000;
 
-/// Returns the number of patterns in a schema, or the reason why checking by it may take too much
-/// work.
+/// Returns the number of patterns in a schema, or an error if validation could be too expensive.
 pub(super) fn patterns(schema: &Value, spelling: Spelling) -> Result<usize, String> {
     let references = match spelling {
         Spelling::Strict => None,
@@ -46,54 +45,53 @@ pub(super) fn patterns(schema: &Value, spelling: Spelling) -> Result<usize, Stri
     Ok(parts.patterns)
 }
 
-/// The parts of a schema that are schemas themselves. Each part comes after the parts that apply to
-/// the same place.
+/// The subschemas of a schema. Each comes after the subschemas that it applies to the same location.
 struct Parts<'s> {
     root: &'s Value,
-    /// `None` if only references written out from the root are followed.
+    /// `None` if only references that are pointers from the root are followed.
     references: Option<References<'s>>,
     all: Vec<Part<'s>>,
-    /// The numbers of parts, by their address in memory. `None` marks a part whose neighbours are
+    /// Subschema indexes, keyed by memory address. `None` marks a subschema whose same-location subschemas are
     /// still being added.
     known: HashMap<*const Value, Option<usize>>,
     patterns: usize,
-    /// Parts whose own parts have not been looked at yet.
+    /// Subschemas whose children have not been visited yet.
     open: Vec<(usize, &'s Map<String, Value>)>,
 }
 
-/// The parts that apply together with one part or below it, by number.
+/// The indexes of the subschemas that apply at or below the location of one subschema.
 #[derive(Default)]
 struct Part<'s> {
-    /// Parts that apply to the same place.
+    /// Subschemas that apply to the same location.
     beside: Vec<usize>,
-    /// Parts that apply to members of an object: `members` to the member of that name, `others` to
-    /// those that are not named, `any` and `names` to all.
+    /// Subschemas for the fields of an object: `members` for named fields, `others` for the remaining fields, and
+    /// `any` and `names` for all fields.
     members: BTreeMap<&'s str, usize>,
     others: Vec<usize>,
     any: Vec<usize>,
     names: Vec<usize>,
-    /// Parts that apply to the items of a list: `items` one by one, `rest` to the remaining ones,
-    /// `each` to all.
+    /// Subschemas for the items of a list: `items` by position, `rest` for the remaining items, and `each` for all
+    /// items.
     items: Vec<usize>,
     rest: Vec<usize>,
     each: Vec<usize>,
 }
 
-/// The number of times that each part is applied to one place.
+/// The number of times that each subschema is applied to one location.
 type Applied = BTreeMap<usize, u64>;
 
 impl<'s> Parts<'s> {
-    /// Adds a part after the parts beside it, and returns its number.
+    /// Adds a subschema after its same-location subschemas, and returns its index.
     fn add(&mut self, schema: &'s Value, nested: usize) -> Result<usize, String> {
         let place = std::ptr::from_ref(schema);
         match self.known.get(&place) {
             Some(Some(part)) => return Ok(*part),
-            Some(None) => return Err("it refers to itself without an end".to_owned()),
+            Some(None) => return Err("the schema has an infinite reference cycle".to_owned()),
             None => {}
         }
         if nested > NESTED_MAX {
             return Err(format!(
-                "more than {NESTED_MAX} parts of it refer to each other in a row"
+                "the schema has a chain of more than {NESTED_MAX} nested or referenced subschemas"
             ));
         }
         self.known.insert(place, None);
@@ -101,7 +99,7 @@ impl<'s> Parts<'s> {
         if let Value::Object(members) = schema {
             let is_strict = self.references.is_none();
             if is_strict && !std::ptr::eq(schema, self.root) && members.contains_key("$id") {
-                return Err("only a whole schema has an `$id`".to_owned());
+                return Err("`$id` is only allowed at the root of the schema".to_owned());
             }
             for keyword in ["$dynamicRef", "$recursiveRef"] {
                 if members.contains_key(keyword) {
@@ -152,11 +150,11 @@ impl<'s> Parts<'s> {
         };
         found.ok_or_else(|| {
             let reference: String = reference.chars().take(100).collect();
-            format!("`{reference}` is not `#/` and a way to a part of this schema")
+            format!("cannot resolve the reference `{reference}`: use `#/` followed by a path within this schema")
         })
     }
 
-    /// Adds everything below the parts that were added so far.
+    /// Adds all descendants of the subschemas added so far.
     fn descend(&mut self) -> Result<(), String> {
         while let Some((number, members)) = self.open.pop() {
             let mut below = Part::default();
@@ -192,7 +190,7 @@ impl<'s> Parts<'s> {
         Ok(())
     }
 
-    /// Follows the parts that apply together, from place to place of any instance.
+    /// Checks the number of subschema applications at every possible location, level by level.
     fn follow(&self, root: usize) -> Result<(), String> {
         let mut places = vec![Applied::from([(root, 1)])];
         let (mut seen, mut looked_at) = (BTreeSet::new(), 0);
@@ -211,8 +209,8 @@ impl<'s> Parts<'s> {
                     || looked_at > LOOKED_AT_MAX
                 {
                     return Err(format!(
-                        "with its references followed, more than {APPLIED_MAX} parts of it may apply to one \
-                         place: have parts that refer back under one name in one place only"
+                        "after following references, more than {APPLIED_MAX} subschemas may apply to a \
+                         single value: define each recursive field in only one subschema"
                     ));
                 }
                 deeper.extend(self.below(&all));
@@ -222,8 +220,8 @@ impl<'s> Parts<'s> {
         Ok(())
     }
 
-    /// Adds the parts that apply to the same place. A part has a lower number than the parts that
-    /// contain it or refer to it, so one pass from the highest number down is enough.
+    /// Adds the subschemas that apply to the same location. A subschema has a lower index than those that contain
+    /// or reference it, so one pass in descending order is enough.
     fn with_beside(&self, mut open: Applied) -> Applied {
         let mut all = Applied::new();
         while let Some((number, times)) = open.pop_last() {
@@ -241,7 +239,7 @@ impl<'s> Parts<'s> {
         all
     }
 
-    /// Returns the parts that apply to each place one level deeper.
+    /// Returns the subschemas that apply to each location one level deeper.
     fn below(&self, applied: &Applied) -> Vec<Applied> {
         let parts = || {
             let parts = applied.iter();

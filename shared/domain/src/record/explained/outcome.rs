@@ -1,4 +1,4 @@
-//! Explains how an execution ended or why it is stopping, and how an operator can recover.
+//! Explains how an execution finished or why it is stopping, and how an operator can recover.
 
 use contracts::{
     events::{executor::FailureCode, intake::Resolution},
@@ -27,22 +27,22 @@ pub(super) fn end(record: &ExecutionRecord) -> Explained {
     match record.status {
         Status::Completed if record.mode == Some(Mode::Observe) => ended(
             Standing::Observed,
-            format!("It was judged at {at}, and nothing of it runs in mode `observe`."),
+            format!("The plan was evaluated at {at}. No steps run in mode `observe`."),
         ),
         Status::Corrupt => then(
             ended(
                 Standing::Corrupt,
-                format!("Its history does not hold together since {at}{why}."),
+                format!("The history has been corrupt since {at}{why}."),
             ),
-            "Look at its incident: nothing more is done with it.",
+            "Processing has stopped. See the execution's incident.",
             [OperationName::IncidentList],
         ),
         Status::Rejected => then(
             ended(
                 Standing::Rejected,
-                format!("Its plan was refused at {at}{why}."),
+                format!("The plan was rejected at {at}{why}."),
             ),
-            "Submit the intent again once the reason is removed.",
+            "Fix the cause, then submit the intent again.",
             [OperationName::IntentSubmit],
         ),
         Status::Failed => failed(
@@ -50,7 +50,7 @@ pub(super) fn end(record: &ExecutionRecord) -> Explained {
             ended(
                 Standing::Failed,
                 format!(
-                    "It ended with `{code}` at {at}{why}.{}{}",
+                    "Failed with `{code}` at {at}{why}.{}{}",
                     taken_back(record),
                     left_done(record)
                 ),
@@ -68,7 +68,7 @@ pub(super) fn end(record: &ExecutionRecord) -> Explained {
         | Status::Completed => ended(
             Standing::Completed,
             format!(
-                "It was completed at {at}{}.{}",
+                "Completed at {at}{}.{}",
                 without(record),
                 left_by_earlier_runs(record)
             ),
@@ -76,7 +76,7 @@ pub(super) fn end(record: &ExecutionRecord) -> Explained {
     }
 }
 
-/// The steps that a failed execution has undone.
+/// Lists the steps that a failed execution has compensated.
 fn taken_back(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let undone = steps.filter(|step| step.status == StepStatus::Compensated);
@@ -84,10 +84,10 @@ fn taken_back(record: &ExecutionRecord) -> String {
     if undone.is_empty() {
         return String::new();
     }
-    format!(" It has undone {}.", undone.join(", "))
+    format!(" Compensated: {}.", undone.join(", "))
 }
 
-/// The writes of a failed execution that are completed and were not undone.
+/// Lists the completed writes of a failed execution that were not compensated.
 fn left_done(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let may_be_reversed = |id| {
@@ -104,10 +104,11 @@ fn left_done(record: &ExecutionRecord) -> String {
     if done.is_empty() {
         return String::new();
     }
-    format!(" Completed and not undone: {}.", done.join(", "))
+    format!(" Completed and not compensated: {}.", done.join(", "))
 }
 
-/// The effects that a completed execution had before `retry --from`. Only a failed run is rolled back.
+/// Lists the effects that a completed execution had before `retry --from`. They remain because only a failed run is
+/// rolled back.
 fn left_by_earlier_runs(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let left = steps.filter(|step| step.earlier_effects.is_some());
@@ -116,13 +117,13 @@ fn left_by_earlier_runs(record: &ExecutionRecord) -> String {
         return String::new();
     }
     format!(
-        " Effects of earlier runs were not undone, so check them manually: {}.",
+        " Effects of earlier runs were not compensated, so check them manually: {}.",
         left.join(", ")
     )
 }
 
-/// The steps that a completed execution went without. One reason is enough, of a condition if there
-/// is one: the others are with their steps.
+/// Summarizes the skipped steps of a completed execution. Gives one reason, preferably a condition. The other
+/// reasons are shown with their steps.
 fn without(record: &ExecutionRecord) -> String {
     let steps = record.steps.iter().flatten();
     let steps = steps.filter(|step| step.undoes.is_none() && step.earlier_effects.is_none());
@@ -136,7 +137,7 @@ fn without(record: &ExecutionRecord) -> String {
         0 => String::new(),
         others => format!(" and {}", count(others as u64, "other step")),
     };
-    format!(", without step `{id}`{others}: {}", bare(why))
+    format!(", skipping step `{id}`{others}: {}", bare(why))
 }
 
 /// Returns whether a retry would resume the plan of a failed execution.
@@ -158,7 +159,8 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
     };
     if record.unfinished_compensations.is_some() {
         let advice = if may_resume(record) {
-            "The rollback is incomplete. A retry that names no step resumes the plan instead of finishing it."
+            "The rollback is incomplete. A retry that does not specify a step resumes the plan instead of \
+             finishing the rollback."
         } else {
             "The rollback is incomplete."
         };
@@ -168,8 +170,8 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
     match record.may_retry {
         Some(true) if record.collected_at.is_some() => then(
             failed,
-            "Its caller has received the failure and may have repeated the request. Check that before you \
-             resolve or retry it.",
+            "The caller has received the failure and may have resubmitted the request. Check whether it did \
+             before you resolve or retry the execution.",
             [
                 OperationName::ExecutionResolve,
                 OperationName::ExecutionRetry,
@@ -177,8 +179,8 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(true) if record.may_have_been_done.is_some() => then(
             failed,
-            "Check whether the step took effect, and resolve it. The plan then resumes, unless you disable that, \
-             and does not repeat completed steps.",
+            "Check whether the step took effect, and resolve it. Unless you disable resuming, the plan then \
+             continues without repeating completed steps.",
             [
                 OperationName::ExecutionResolve,
                 OperationName::ExecutionRetry,
@@ -186,35 +188,36 @@ fn failed(record: &ExecutionRecord, failed: Explained) -> Explained {
         ),
         Some(true) => then(
             failed,
-            "Retry it: what was completed is not done again.",
+            "Retry the execution. Completed steps are not repeated.",
             [OperationName::ExecutionRetry],
         ),
         Some(false) | None if record.may_have_been_done.is_some() => then(
             failed,
-            "It cannot be retried. Check the step with the unknown outcome and record the result. Then submit only \
-             what is missing.",
+            "The execution cannot be retried. Check the step with the unknown outcome and record the \
+             result. Then submit only the remaining work.",
             [OperationName::ExecutionResolve, OperationName::IntentSubmit],
         ),
         Some(false) | None if !left_done(record).is_empty() => then(
             failed,
-            "It cannot be retried. A new intent would repeat the completed steps, so submit only what is missing, or reverse them manually.",
+            "The execution cannot be retried. A new intent would repeat the completed steps, so submit only \
+             the remaining work, or reverse them manually.",
             [OperationName::IntentSubmit],
         ),
         Some(false) | None if record.steps.iter().flatten().any(was_repeated) => then(
             failed,
-            "It cannot be retried. A compensated step had several attempts, so check that none of them is still in \
-             effect before you submit the intent again.",
+            "The execution cannot be retried. A compensated step had several attempts, so check that none \
+             of them is still in effect before you submit the intent again.",
             [OperationName::IntentSubmit],
         ),
         Some(false) | None => then(
             failed,
-            "It cannot be retried: submit the intent again if it is still wanted.",
+            "The execution cannot be retried. Submit the intent again if it is still needed.",
             [OperationName::IntentSubmit],
         ),
     }
 }
 
-/// A compensation that a failed execution has left unfinished. Its operations apply to this step.
+/// Explains a compensation that a failed execution left unfinished. The suggested operations apply to this step.
 pub(super) fn unfinished_compensation(
     record: &ExecutionRecord,
     step: &StepSummary,
@@ -229,7 +232,7 @@ pub(super) fn unfinished_compensation(
     let cause = causes.into_iter().find_map(Option::as_deref);
     let what = match cause {
         Some(cause) => format!(
-            "did not reverse `{reversed}` when it was due: {}",
+            "did not reverse `{reversed}` during the rollback: {}",
             bare(cause)
         ),
         None => format!("has not reversed `{reversed}`"),
@@ -245,7 +248,7 @@ pub(super) fn unfinished_compensation(
         )
     } else if target.status == StepStatus::Completed && target.resolved.is_some() {
         format!(
-            "Retry from this step to run it with the output that `{reversed}` was resolved with"
+            "Retry from this step to run it with the output supplied when `{reversed}` was resolved"
         )
     } else {
         "Retry from this step to run it again".to_owned()
@@ -294,44 +297,44 @@ pub(super) fn doubt(record: &ExecutionRecord, step: &StepSummary) -> Option<Expl
             (false, true) => {
                 " If it did, the plan may resume: cancel the execution first to continue the rollback."
             }
-            (true, true) => " If it did not, retry from this step after the rollback has ended.",
+            (true, true) => " If it did not, retry from this step after the rollback has finished.",
             (true, false) => " If it did not, the compensation then runs again.",
             (false, false) if record.unfinished_compensations.is_some() => {
-                " That may resume the plan, unless you disable resuming."
+                " This may resume the plan, unless you disable resuming."
             }
             (false, false) => "",
         };
         return Some(then(
             explained,
-            &format!("Check whether its effect happened, and resolve it.{consequence}"),
+            &format!("Check whether the step took effect, and resolve it.{consequence}"),
             [OperationName::ExecutionResolve],
         ));
     }
     if step.status == StepStatus::Blocked {
         return Some(then(
             explained,
-            "Check whether it took effect before you approve its repetition. If it did, cancel the execution and \
-             then resolve the step.",
+            "Check whether the step took effect before you approve repeating it. If it did, cancel the \
+             execution and then resolve the step.",
             [OperationName::ExecutionCancel],
         ));
     }
     Some(then(
         explained,
-        "Check whether its effect happened. Its worker can still report the outcome.",
+        "Check whether the step took effect. Its worker can still report the outcome.",
         [OperationName::StepReport],
     ))
 }
 
-/// What a person said of a step. It stays part of the story, whatever came after it.
+/// Explains an operator's resolution of a step. It is always shown, regardless of later events.
 pub(super) fn resolved(step: &StepSummary) -> Option<Explained> {
     let said = step.resolved.as_ref()?;
     let what = match said.resolution {
         Resolution::Done => "was done",
         Resolution::NotDone => "was not done",
-        Resolution::Retry => "is to be done again, although it may have been done",
+        Resolution::Retry => "should be repeated, although it may already have taken effect",
     };
     let (id, by, at, reason) = (&step.id, &said.by, said.at, bare(&said.reason));
-    let text = format!("`{by}` said at {at} that step `{id}` {what}: {reason}.");
+    let text = format!("`{by}` reported at {at} that step `{id}` {what}: {reason}.");
     Some(Explained {
         step_id: Some(id.clone()),
         since: Some(at),
