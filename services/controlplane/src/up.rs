@@ -1,16 +1,16 @@
-//! `up`: a whole control plane on one machine. The services run as supervised children, and so
-//! does nats-server if no other broker is named. All their data is in one directory.
+//! `up`: runs a complete control plane on one machine. The services run as supervised child processes, as does
+//! nats-server unless an external broker is specified. All data is stored in one directory.
 //!
 //! * [`args`]: the options
-//! * [`directory`]: the directory, which one process uses at a time
-//! * [`ground`]: everything that is settled before a process starts
+//! * [`directory`]: the data directory, used by one process at a time
+//! * [`ground`]: the setup that is resolved before any process starts
 //! * [`people`]: the principals of a new control plane
-//! * [`addresses`]: keeps addresses from one start to the next
-//! * [`broker`]: finds nats-server, and runs it; [`staging`]: saves it fsyncs
-//! * [`child`]: a supervised process; [`sign`]: shows that it is ready; [`services`]: the services
-//! * [`bridges`]: workers that call tools elsewhere
+//! * [`addresses`]: keeps addresses stable across restarts
+//! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
+//! * [`child`]: process supervision; [`sign`]: readiness checks; [`services`]: starts the services
+//! * [`bridges`]: workers that call external tools
 //! * [`gateway`]: a single address for commands and queries
-//! * [`bootstrap`]: the first policy, and the publishers that it trusts
+//! * [`bootstrap`]: the initial policy and its trusted publishers
 
 pub mod addresses;
 pub mod args;
@@ -59,18 +59,18 @@ use crate::{
     session::Global,
 };
 
-/// A control plane that is running.
+/// A running control plane.
 pub struct Plane {
     pub context: Context,
-    /// A link that signs a browser in once, as the approver.
+    /// A one-time link that signs a browser in as the approver.
     pub sign_in: Option<String>,
     /// The passwords of the broker's users. Absent if the broker has no users.
     pub passwords: Option<Passwords>,
-    /// The address of each service's metrics.
+    /// The metrics URL of each service.
     pub metrics: BTreeMap<Service, String>,
 }
 
-/// `asked` is cancelled by the first signal to stop, and `hurry` by the second.
+/// Shutdown signals. The first signal cancels `asked`, and the second cancels `hurry`.
 #[derive(Clone, Default)]
 pub struct Stop {
     asked: CancellationToken,
@@ -142,7 +142,7 @@ pub async fn start_on(
     } = broker;
     let (streams, tls) = (settings.stream_count()?, nats_tls.options()?);
     let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
-    // The setting of someone else's log stays as it is unless the option is given.
+    // Leave an external log's setting unchanged unless the option is given.
     let own = is_ours.then_some(settings.republish);
     let asked = InstallOptions {
         replicas,
@@ -159,7 +159,9 @@ pub async fn start_on(
     if let Some(passwords) = &passwords {
         known_to_broker(&mut people, &settings.workspace, passwords);
     }
-    let address = listener.local_addr().context("cannot tell the address")?;
+    let address = listener
+        .local_addr()
+        .context("cannot determine the listen address")?;
     let scheme = encryption.as_ref().map_or("http", |_| "https");
     let url = format!("{scheme}://{}", reached(address));
     let checkpoint_key = evidence::own_key(&directory.checkpoint_key())?;
@@ -230,7 +232,7 @@ pub async fn start_on(
 fn ensure_session_key(directory: &Directory) -> anyhow::Result<()> {
     if !directory.session_key().exists() {
         write_private(&directory.session_key(), random_text().as_bytes())
-            .context("cannot write the key for sessions")?;
+            .context("cannot write the session key")?;
     }
     Ok(())
 }
@@ -239,7 +241,7 @@ fn note_log(screen: Screen, done: &str, is_republished: bool) {
     screen.note("log", done);
     if is_republished {
         let text =
-            format!("stored events are published under `events.`, for the user `{EVENTS_READER}`");
+            format!("stored events are republished under `events.` for the user `{EVENTS_READER}`");
         screen.note("republish", &text);
     }
 }
@@ -248,13 +250,12 @@ fn note_ready(screen: Screen, has_notifier: bool) {
     let text = "intake, planner, verifier, executor and projector are ready";
     screen.note("services", text);
     if has_notifier {
-        let text = "the notifier is ready; `notice set` says who is told of what";
+        let text = "the notifier is ready; configure notification rules with `notice set`";
         screen.note("notices", text);
     }
 }
 
-/// Gives the identities their broker users. A broker that was named with `--nats-url` may have
-/// users for the services only.
+/// Assigns broker users to the identities. An external broker (`--nats-url`) may have users only for the services.
 fn known_to_broker(
     people: &mut BTreeMap<String, Identity>,
     workspace: &WorkspaceId,
@@ -273,24 +274,25 @@ pub fn broker_user(name: &str, passwords: &Passwords) -> BrokerUser {
     }
 }
 
-/// The broker user of the workers. A broker that was named with `--nats-url` may have no such user.
+/// Returns the workers' broker user. An external broker (`--nats-url`) may not have one.
 fn worker_user(passwords: &Passwords) -> Option<BrokerUser> {
     Some(broker_user(WORKER, passwords)).filter(|worker| worker.password_file.exists())
 }
 
-/// Stops everything: the services first, so that they can give back what they hold.
+/// Stops everything, starting with the services so that they can release what they hold.
 pub async fn finish(directory: &Directory, screen: Screen, children: Children) {
-    // Other processes may have taken the addresses in the context by the time it is read again.
+    // Remove the context, because other processes may reuse its addresses before it is read again.
     let _ = std::fs::remove_file(directory.context());
     if !children.is_empty() {
-        let text = "services first, then the broker; Ctrl-C again kills what is left";
+        let text =
+            "services first, then the broker; press Ctrl-C again to kill the remaining processes";
         screen.note("stopping", text);
         children.stop().await;
-        screen.note("stopped", "no process is left");
+        screen.note("stopped", "all processes have exited");
     }
 }
 
-/// Connection options of a broker user that this command knows.
+/// Returns the connection options of a broker user.
 pub fn options(
     url: &str,
     user: &str,
@@ -326,14 +328,12 @@ fn tell(screen: Screen, directory: &Directory, plane: &Plane, global: &Global) {
             quoted(&directory.example().to_string_lossy())
         );
         format!(
-            "\n{up}\n  {url}\n  {link}  (signs your browser in once, as the approver)\n  \
-             {url}/mcp  (agents call tools here, by the Model Context Protocol)\n  \
-             metrics of each service: see {targets}\n\n\
-             Three identities of workspace `{workspace}` (their tokens are in {context}):\n  \
-             submitter  asks for things\n  \
-             approver   votes on what the submitter asked for\n  \
-             admin      installs skills and activates policies\n\n\
-             Next, in another terminal:\n  {submit}\n  {typed} execution list\n\nCtrl-C stops it.",
+            "\n{up}\n  {url}\n  {link}  (one-time link that signs your browser in as the approver)\n  \
+             {url}/mcp  (Model Context Protocol endpoint for agents)\n  metrics of each service: see \
+             {targets}\n\nWorkspace `{workspace}` has three identities (their tokens are in {context}):\n  \
+             submitter  submits intents\n  approver   approves or rejects the submitter's requests\n  \
+             admin      installs skills and activates policies\n\nNext, in another terminal:\n  {submit}\n  \
+             {typed} execution list\n\nPress Ctrl-C to stop.",
             up = screen.good("The control plane is up."),
             url = context.url,
             link = plane.sign_in.as_deref().unwrap_or_default(),
@@ -345,7 +345,7 @@ fn tell(screen: Screen, directory: &Directory, plane: &Plane, global: &Global) {
 }
 
 impl Stop {
-    /// Listens for Ctrl-C, termination, and the end of the terminal.
+    /// Listens for SIGINT (Ctrl-C), SIGTERM and SIGHUP.
     pub fn on_signals() -> Result<Self, Failure> {
         let stop = Self::default();
         for kind in [
@@ -371,17 +371,17 @@ impl Stop {
         self.asked.cancelled().await;
     }
 
-    /// Cancelled when everything is to end.
+    /// Returns the token that is canceled to start a graceful shutdown.
     pub fn asked(&self) -> CancellationToken {
         self.asked.clone()
     }
 
-    /// Cancelled when everything is to be killed at once.
+    /// Returns the token that is canceled to kill everything immediately.
     pub fn hurry(&self) -> CancellationToken {
         self.hurry.clone()
     }
 
-    /// Returns the outcome of the work, or an error if the signal to stop comes first.
+    /// Returns the result of `work`, or an error if a shutdown signal arrives first.
     pub async fn unless<T>(
         &self,
         work: impl Future<Output = Result<T, Failure>>,
@@ -394,7 +394,7 @@ impl Stop {
     }
 }
 
-/// The address at which this machine reaches a listener.
+/// Returns the address at which this machine can connect to a listener.
 fn reached(address: SocketAddr) -> SocketAddr {
     let here: IpAddr = match address.ip() {
         ip if !ip.is_unspecified() => ip,

@@ -1,5 +1,4 @@
-//! Keeps the addresses of a control plane from one start to the next. Workers and clients that know
-//! them find it again by themselves.
+//! Keeps a control plane's addresses stable across restarts, so that workers and clients reconnect automatically.
 
 use std::{
     collections::BTreeMap,
@@ -19,22 +18,22 @@ use tokio::{
 use super::directory::Directory;
 use crate::{context::write_private, screen::Screen};
 
-/// Any free port of this machine.
+/// Any free port on the loopback interface.
 pub const ANY_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
-/// The first port to choose from, and the number of ports. Systems lend none of these to outgoing
-/// connections, which could otherwise occupy the port when the control plane starts again.
+/// The start and length of the port range to choose from. It is outside the ephemeral range, so an outgoing
+/// connection cannot occupy the port when the control plane restarts.
 const PORTS: (u16, u16) = (20_000, 10_000);
 
-/// The number of these ports that are tried before the system chooses one.
+/// The number of ports to try before letting the OS choose one.
 const TRIES: usize = 32;
 
-/// The longest wait for the previous address to become free. A control plane that was killed leaves
-/// its port within moments, because its broker dies with it.
+/// How long to wait for the previous address to become free. A killed control plane releases its port quickly,
+/// because its broker dies with it.
 const LEFT_WITHIN: Duration = Duration::from_secs(2);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
-/// A part of the control plane with an address of its own.
+/// A component with its own address.
 #[derive(Debug, Clone, Copy)]
 pub enum Part {
     Broker,
@@ -50,8 +49,8 @@ impl Part {
     }
 }
 
-/// Listens at the part's previous address, or else at `usual`, or else at a free port. It remembers
-/// the new address, and reports an expected address that is taken.
+/// Listens on the component's previous address, falling back to `usual` and then to a free port. Saves the new
+/// address, and reports if the expected one was in use.
 pub async fn listen(
     directory: &Directory,
     part: Part,
@@ -75,15 +74,17 @@ pub async fn listen(
             .await
             .with_context(|| format!("cannot listen on {ip}"))?,
     };
-    let address = listener.local_addr().context("cannot tell the address")?;
+    let address = listener
+        .local_addr()
+        .context("cannot determine the listen address")?;
     let text = match (before, usual) {
         (Some(before), _) if before != address => Some(format!(
-            "{before}, where the {} was, is taken: it is at {address} now, and whoever connects to it has to be \
-             told",
+            "the previous {} address {before} is in use: now listening on {address}, so update any clients \
+             that connect to it",
             part.as_str()
         )),
         (None, Some(usual)) if usual != address => {
-            Some(format!("{usual} is taken: using {address}"))
+            Some(format!("{usual} is in use: using {address}"))
         }
         (_, _) => None,
     };
@@ -94,18 +95,17 @@ pub async fn listen(
     Ok(listener)
 }
 
-/// Stores the address for the next start.
+/// Saves the address for the next start.
 pub fn remember(directory: &Directory, part: Part, address: SocketAddr) -> anyhow::Result<()> {
     let mut kept = read(directory);
     if kept.insert(part.as_str().to_owned(), address) != Some(address) {
         let bytes = serde_json::to_vec_pretty(&kept)?;
-        write_private(&directory.addresses(), &bytes).context("cannot write the addresses")?;
+        write_private(&directory.addresses(), &bytes).context("cannot save the addresses")?;
     }
     Ok(())
 }
 
-/// Reads the remembered addresses. An unreadable file does no harm, because other addresses are
-/// found.
+/// Reads the saved addresses. An unreadable file is harmless, because new addresses are chosen instead.
 fn read(directory: &Directory) -> BTreeMap<String, SocketAddr> {
     let bytes = fs::read(directory.addresses()).unwrap_or_default();
     serde_json::from_slice(&bytes).unwrap_or_default()

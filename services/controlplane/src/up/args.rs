@@ -17,7 +17,7 @@ use crate::{
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Args {
-    /// Where everything is kept
+    /// Data directory
     #[arg(
         long,
         value_name = "DIR",
@@ -26,15 +26,15 @@ pub struct Args {
         hide_env_values = true
     )]
     pub data: PathBuf,
-    /// Use this broker instead of starting one
+    /// Use the broker at this URL instead of starting one
     #[arg(long, value_name = "URL")]
     pub nats_url: Option<String>,
-    /// The passwords of that broker's users, one file each, as `broker-config` writes them
+    /// Directory with one password file per user of that broker, as written by `broker-config`
     #[arg(long, value_name = "DIR", requires = "nats_url")]
     pub nats_passwords: Option<PathBuf>,
     #[command(flatten)]
     pub nats_tls: NatsTls,
-    /// The nats-server to start; else the one on PATH if it is 2.12 or newer, else it is obtained
+    /// Path to nats-server; defaults to the one on PATH if it is 2.12 or newer, or downloads one
     #[arg(
         long,
         value_name = "FILE",
@@ -42,49 +42,48 @@ pub struct Args {
         hide_env_values = true
     )]
     pub nats_server: Option<PathBuf>,
-    /// Into how many streams executions are spread, fixed at the first start [default: 1]
+    /// Number of streams to partition executions across; fixed at the first start [default: 1]
     #[arg(long, value_parser = stream_count)]
     pub streams: Option<StreamCount>,
-    /// What an acknowledged event survives [default: process]
+    /// Which kind of failure an acknowledged event must survive [default: process]
     #[arg(long, value_enum)]
     pub durability: Option<Survives>,
-    /// Where commands and queries are answered; port 0 is any free one, the same at each start
-    /// [default: where it was before, 127.0.0.1:8080, or a free port]
+    /// Address of the API; port 0 picks a free port and reuses it on later starts [default: the previous address,
+    /// 127.0.0.1:8080, or a free port]
     #[arg(long, value_name = "ADDRESS", value_parser = listen)]
     pub listen: Option<SocketAddr>,
     #[command(flatten)]
     pub encryption: Encryption,
-    /// Who vouches for that certificate, for whoever asks with the context; the machine's
-    /// authorities where it is left out
+    /// CA certificates that clients of the context use to verify `--tls-cert`; defaults to the system's trusted CAs
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     pub tls_ca: Option<PathBuf>,
-    /// The workspace of the identities that are made [default: demo]
+    /// Workspace of the generated identities [default: demo]
     #[arg(long)]
     pub workspace: Option<WorkspaceId>,
-    /// Serve what this bridge file describes, as `skill import` writes it; may be repeated
+    /// Serve the skills in this bridge file, as written by `skill import`; may be repeated
     #[arg(long = "bridge", value_name = "FILE")]
     pub bridges: Vec<PathBuf>,
-    /// A name under which the worker's broker user may serve. It may serve every skill of the workspace, so
-    /// nothing follows from it; what names it goes on working
+    /// Entry point that the worker's broker user may serve. Accepted for compatibility and has no effect, because
+    /// that user may serve every skill in the workspace
     #[arg(long, value_name = "NAME", hide = true)]
     pub serves: Vec<String>,
-    /// Publish stored events again under `events.<workspace>.`, for the broker's user
-    /// `events-reader`; remembered [default: off]
+    /// Republish stored events under `events.<workspace>.` for the broker user `events-reader`; saved for later
+    /// starts [default: off]
     #[arg(long, value_enum, value_name = "on|off", num_args = 0..=1, default_missing_value = "on", hide_possible_values = true)]
     pub republish: Option<Switch>,
-    /// Tell people what waits for them: a file of the destinations that `notice set` may name, or `off`;
-    /// remembered [default: off]
+    /// Configure notifications: a file of the destinations that `notice set` can use, or `off`; saved for later
+    /// starts [default: off]
     #[arg(long, value_name = "FILE", env = names::NOTICES_FILE, hide_env_values = true)]
     pub notices: Option<Notices>,
-    /// Where people reach the console, for the links in notices [default: the address of `--listen`]
+    /// Public URL of the console, used for links in notifications [default: the `--listen` address]
     #[arg(long, value_name = "URL", env = names::CONSOLE_URL, hide_env_values = true)]
     pub console_url: Option<String>,
-    /// Trust this publisher's development key, whatever the active policy says so far
+    /// Publishers whose development keys are added to the trust, even if a policy is already active.
     #[arg(skip)]
     pub trust: Vec<String>,
 }
 
-/// The file of destinations for notices, or `off`.
+/// The notification destinations file, or `off`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Notices(PathBuf);
 
@@ -95,7 +94,7 @@ impl From<OsString> for Notices {
 }
 
 impl Notices {
-    /// The whole path of the file, which is read from other directories too.
+    /// Returns the absolute path of the file, because it is also read from other working directories.
     pub fn file(&self) -> Result<Option<PathBuf>, Failure> {
         absolute(
             Some(&self.0)
@@ -105,10 +104,10 @@ impl Notices {
     }
 }
 
-/// How callers' connections are encrypted; those between processes of this machine are not.
+/// TLS options for client connections. Connections between local processes are not encrypted.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Encryption {
-    /// A certificate with its chain (PEM): with it, HTTPS is served, and nothing else
+    /// Certificate chain (PEM); if set, only HTTPS is served
     #[arg(
         long,
         value_name = "FILE",
@@ -117,7 +116,7 @@ pub struct Encryption {
         hide_env_values = true
     )]
     pub tls_cert: Option<PathBuf>,
-    /// The key of that certificate
+    /// Private key of the certificate
     #[arg(
         long,
         value_name = "FILE",
@@ -126,7 +125,7 @@ pub struct Encryption {
         hide_env_values = true
     )]
     pub tls_key: Option<PathBuf>,
-    /// Serve other machines without encryption, because something else encrypts
+    /// Allow unencrypted connections from other machines, for when another layer provides encryption
     #[arg(long, value_name = "allow", value_parser = ["allow"], env = names::PLAINTEXT, hide_env_values = true)]
     pub plaintext: Option<String>,
 }
@@ -145,8 +144,8 @@ impl Encryption {
         match listen {
             Some(listen) if !listen.ip().is_loopback() && self.plaintext.is_none() => {
                 Err(Failure::Usage(format!(
-                    "whoever is on the way to {listen} could read tokens: give `--tls-cert` and \
-                     `--tls-key`, or `--plaintext allow` where something else encrypts"
+                    "tokens sent to {listen} would be unencrypted: specify `--tls-cert` and `--tls-key`, or \
+                     `--plaintext allow` if another layer provides encryption"
                 )))
             }
             Some(_) | None => Ok(None),
@@ -154,7 +153,7 @@ impl Encryption {
     }
 }
 
-/// Parses an address, or a port of this machine.
+/// Parses a socket address, or a port on the loopback interface.
 pub fn listen(text: &str) -> Result<SocketAddr, String> {
     if let Ok(port) = text.parse::<u16>() {
         return Ok(SocketAddr::from(([127, 0, 0, 1], port)));

@@ -1,5 +1,5 @@
-//! The first policy. A control plane without a policy denies everything. Therefore `up` activates
-//! the bundle that comes with this build, with a trust root for development, and reports that.
+//! The initial policy. A control plane without a policy denies everything, so `up` activates the built-in default
+//! bundle with a development trust root, and reports that it did.
 
 use std::sync::Arc;
 
@@ -18,11 +18,11 @@ use crate::{
     skill::signing::{make_key, trusted},
 };
 
-/// The publisher that a fresh control plane trusts.
+/// The publisher that a new control plane trusts.
 pub const PUBLISHER: &str = "development";
 
-/// Activates the default bundle if none is active. An active bundle stays as it is, except that
-/// missing publishers are added to its trust.
+/// Activates the default bundle if none is active. An active bundle is kept, except that missing publishers are
+/// added to its trust.
 pub async fn policy(
     directory: &Directory,
     context: &Context,
@@ -45,7 +45,7 @@ pub async fn policy(
         }
         if add(&mut bundle, publisher, &file)? {
             let text = format!(
-                "skills that `{publisher}` signs with {} are accepted (a development trust root)",
+                "accepting skills signed by `{publisher}` with {} (a development trust root)",
                 file.display()
             );
             screen.note("trust", &text);
@@ -60,11 +60,11 @@ pub async fn policy(
     let output = policy::activate(&admin, bundle).await?;
     let text = match active {
         Some(_) => format!(
-            "bundle {} is active now: the one before, and this trust",
+            "activated bundle {}: the previous bundle plus the new trusted keys",
             output.hash
         ),
         None => format!(
-            "no bundle was active; the default one is now, {}",
+            "no bundle was active; activated the default bundle {}",
             output.hash
         ),
     };
@@ -72,7 +72,7 @@ pub async fn policy(
     Ok(())
 }
 
-/// Adds a publisher's key to the trust. Returns whether it was not trusted before.
+/// Adds a publisher's key to the bundle's trust. Returns true if the trust changed.
 fn add(bundle: &mut Bundle, publisher: &str, key: &std::path::Path) -> Result<bool, Failure> {
     let trusted = trusted(publisher, key)?;
     let publishers = &mut bundle.trust.publishers;
@@ -97,7 +97,7 @@ fn add(bundle: &mut Bundle, publisher: &str, key: &std::path::Path) -> Result<bo
     Ok(added)
 }
 
-/// The active bundle of the context's workspace.
+/// Returns the active bundle of the context's workspace.
 pub async fn active(context: &Context, reader: &ConnectOptions) -> Result<Option<Bundle>, Failure> {
     let journal = log::connect(reader).await?;
     let follower = Follower::new(Arc::clone(&journal));

@@ -1,4 +1,4 @@
-//! The bridges to tools that exist already, as child processes.
+//! Runs bridges to existing tools as child processes.
 
 use std::{fs, path::PathBuf};
 
@@ -20,7 +20,7 @@ use crate::{
     service,
 };
 
-/// The broker and the workspace that bridges serve.
+/// The broker that bridges connect to, and the workspace that they serve.
 pub struct Place<'a> {
     pub nats_url: &'a str,
     pub nats_tls: &'a NatsTls,
@@ -28,7 +28,7 @@ pub struct Place<'a> {
     pub workspace: &'a WorkspaceId,
 }
 
-/// Starts a bridge for each file, and waits until each serves.
+/// Starts a bridge for each file and waits until it is ready.
 pub async fn start(
     files: &[PathBuf],
     directory: &Directory,
@@ -74,7 +74,7 @@ pub async fn start(
             .iter()
             .map(|it| format!("{}@{}", it.key, it.version))
             .collect();
-        screen.note("bridge", &format!("serves {}", skills.join(", ")));
+        screen.note("bridge", &format!("serving {}", skills.join(", ")));
     }
     Ok(())
 }

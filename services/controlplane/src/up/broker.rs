@@ -1,4 +1,4 @@
-//! Finds nats-server, obtains it if need be, and runs it with one user for each service.
+//! Finds or downloads nats-server, and runs it with one user per service.
 
 use std::{
     ffi::OsStr,
@@ -28,50 +28,50 @@ use crate::{
     screen::Screen,
 };
 
-/// The oldest nats-server that can hold the log.
+/// The oldest supported nats-server version.
 const OLDEST: (u32, u32) = (2, 12);
 
-/// The oldest nats-server that keeps everything it acknowledged through a power cut.
+/// The oldest nats-server version that preserves all acknowledged writes through a power failure.
 const KEEPS_ALL: (u32, u32) = (2, 15);
 
-/// Advice for a named nats-server that cannot be used.
-const INSTEAD: &str = "name another one, or leave `--nats-server` out and the pinned one is used";
+/// The advice shown when the specified nats-server is unusable.
+const INSTEAD: &str =
+    "specify a different binary, or omit `--nats-server` to use the pinned version";
 
-/// The longest time that a program may take to print its version. nats-server does so at once, so a
-/// slower program is something else.
+/// The timeout for `--version`. nats-server responds immediately, so a slower program is something else.
 const VERSION_WITHIN: Duration = Duration::from_secs(10);
 
-/// The program that obtains a pinned nats-server. It is part of this binary, so that it works from
-/// anywhere.
+/// The script that downloads a pinned nats-server. It is embedded in this binary, so that it works from any
+/// directory.
 const OBTAIN: &str = include_str!("../../../../deploy/get-nats-server");
 
-/// The limit for the server's memory. The heap is mostly garbage, and without a limit it grows far
-/// beyond what the server needs. Near the limit the server collects garbage all the time, so the
-/// limit is well above the 800 MiB or so that it holds with a million live events.
+/// The server's soft memory limit. Its heap is mostly garbage, and without a limit it grows far beyond what the
+/// server needs. Near the limit, the server collects garbage constantly, so the limit is well above the roughly 800
+/// MiB that it needs for a million live events.
 const MEMORY_LIMIT: &str = "2GiB";
 
-/// The amount of garbage that may pile up before it is collected, in percent of the memory in use.
-/// A collection takes longer the more subjects are live. With a million of them, the usual value of
-/// 100 costs a fifth of the server's time.
+/// How much garbage may accumulate before a collection, as a percentage of live memory. Collections take longer as
+/// the number of live subjects grows. With a million subjects, the default of 100 costs a fifth of the server's
+/// time.
 const GARBAGE_PERCENT: &str = "200";
 
-/// Finds nats-server: the named one, the one on PATH if it is new enough, or one that is obtained.
+/// Finds nats-server: the specified binary, the one on PATH if it is recent enough, or a downloaded one.
 pub async fn find(named: Option<&Path>, screen: Screen) -> Result<PathBuf, Failure> {
     if let Some(named) = named {
         return match version(named.as_os_str()).await {
             Ok(found) if found >= OLDEST => Ok(named.to_owned()),
             Ok((major, minor)) => Err(Failure::Unsuccessful(format!(
-                "`{}` is nats-server {major}.{minor}, and 2.12 or newer is needed: {INSTEAD}",
+                "`{}` is nats-server {major}.{minor}, but 2.12 or newer is required: {INSTEAD}",
                 named.display()
             ))),
             Err(error) if error.raw_os_error() == Some(libc::ENOEXEC) => {
                 Err(Failure::Unsuccessful(format!(
-                    "`{}` is for another kind of machine, or no program at all: {INSTEAD}",
+                    "`{}` is not an executable for this platform: {INSTEAD}",
                     named.display()
                 )))
             }
             Err(error) => Err(Failure::Unsuccessful(format!(
-                "`{}` cannot be run as nats-server ({error}): {INSTEAD}",
+                "cannot run `{}` as nats-server ({error}): {INSTEAD}",
                 named.display()
             ))),
         };
@@ -82,18 +82,18 @@ pub async fn find(named: Option<&Path>, screen: Screen) -> Result<PathBuf, Failu
     }
     screen.note(
         "nats-server",
-        "none on PATH is 2.12 or newer: using the pinned one, obtained if need be",
+        "2.12 or newer not found on PATH: using the pinned version, downloading it if necessary",
     );
     obtain().await
 }
 
-/// A broker that is running.
+/// A running broker.
 pub struct Broker {
-    /// A single address, or several separated by commas.
+    /// One URL, or a comma-separated list.
     pub url: String,
     /// The passwords of its users. Absent if it has no users.
     pub passwords: Option<Passwords>,
-    /// Copies that each stream must have. If absent, the log keeps the number that it has.
+    /// The required number of replicas of each stream. If `None`, the log keeps its current number.
     pub replicas: Option<u8>,
     /// True if this command started the broker, with a user for each principal.
     pub is_ours: bool,
@@ -101,7 +101,7 @@ pub struct Broker {
     pub staging: Option<Staging>,
 }
 
-/// Starts the broker at its previous address, or on a free port.
+/// Starts the broker on its previous address or a free port.
 pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broker, Failure> {
     let (directory, settings) = (ground.directory, &ground.settings);
     let passwords = Passwords(directory.secrets());
@@ -111,7 +111,8 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
         && (major, minor) < KEEPS_ALL
     {
         let text = format!(
-            "{major}.{minor} may lose acknowledged events in a power cut: durability disk needs 2.15 or newer"
+            "{major}.{minor} can lose acknowledged events in a power failure: `--durability disk` requires \
+             2.15 or newer"
         );
         ground.screen.note("nats-server", &text);
     }
@@ -121,7 +122,9 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
     let staging = Staging::of(&store, settings.stream_count()?);
     let here = IpAddr::V4(Ipv4Addr::LOCALHOST);
     let held = addresses::listen(directory, Part::Broker, here, None, ground.screen).await?;
-    let address = held.local_addr().context("cannot tell the address")?;
+    let address = held
+        .local_addr()
+        .context("cannot determine the listen address")?;
     let config = ServerConfig {
         listen: address.to_string(),
         ..config(ground, &passwords, &store)?
@@ -153,7 +156,7 @@ pub async fn start(ground: &Ground<'_>, children: &mut Children) -> Result<Broke
     })
 }
 
-/// The broker's configuration, with users for services, workers and principals.
+/// Returns the broker configuration, with users for services, workers and principals.
 pub fn config(
     ground: &Ground<'_>,
     passwords: &Passwords,
@@ -169,8 +172,8 @@ pub fn config(
         events_reader: settings.republish.then(heard),
     };
     let mut users = users(passwords, &known)?;
-    // One user serves all skills of the workspace, and may do so before they are installed: a worker whose
-    // subscription is refused would have to connect again.
+    // One user serves all skills in the workspace, including those not installed yet. Otherwise, a worker whose
+    // subscription was rejected would have to reconnect.
     for worker in users.iter_mut().filter(|user| user.name == WORKER) {
         let skills = format!("{SKILL_ROOT}.{}.>", settings.workspace);
         worker.permissions.subscribe.push(skills);
@@ -181,7 +184,7 @@ pub fn config(
         listen: "127.0.0.1:-1".to_owned(),
         data_directory: store.display().to_string(),
         durability: settings.durability.durability(),
-        // The broker listens on this machine only.
+        // The broker listens only on the loopback interface.
         tls: None,
         users,
         callers: callers(passwords, principals)?,
@@ -198,27 +201,27 @@ pub fn command(binary: &Path, config_file: &Path, run: &Path) -> Command {
     command
         .env("GOMEMLIMIT", MEMORY_LIMIT)
         .env("GOGC", GARBAGE_PERCENT);
-    // After a restart, the broker must have the address that everyone knows.
+    // After a restart, the broker must keep the address that its clients know.
     if let Some(port) = address(run).and_then(|url| Some(url.rsplit_once(':')?.1.to_owned())) {
         command.args(["-a", "127.0.0.1", "-p", &port]);
     }
     command
 }
 
-/// Moves streams into the account of the services. The broker keeps streams in a folder of their
-/// account, and older versions had one account for everything.
+/// Migrates streams to the services' account. The broker stores streams in a directory per account, and older
+/// versions used a single account for everything.
 fn settle_streams(store: &Path) -> anyhow::Result<()> {
-    /// The broker's name for an account that the configuration does not name.
+    /// The name of the broker's default account.
     const UNNAMED: &str = "$G";
     let (unnamed, named) = (
         store.join("jetstream").join(UNNAMED),
         store.join("jetstream").join(ACCOUNT),
     );
     if unnamed.exists() {
-        // Both folders exist if an older version ran in between.
+        // Both directories exist if an older version ran after the migration.
         anyhow::ensure!(
             !named.exists(),
-            "streams are in `{}` and in `{}`: keep the folder whose log is the one to go on with",
+            "both `{}` and `{}` contain streams: keep only the directory whose log you want to use",
             unnamed.display(),
             named.display()
         );
@@ -241,7 +244,7 @@ async fn version(binary: &OsStr) -> io::Result<(u32, u32)> {
         .kill_on_drop(true);
     let output = timeout(VERSION_WITHIN, command.output()).await??;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    parsed(&text).ok_or_else(|| io::Error::other("it tells no version"))
+    parsed(&text).ok_or_else(|| io::Error::other("it did not report a version"))
 }
 
 fn parsed(text: &str) -> Option<(u32, u32)> {
@@ -257,18 +260,18 @@ async fn obtain() -> Result<PathBuf, Failure> {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        // More tries cost seconds, and without a network they end the same.
+        // More retries add seconds and do not help when there is no network.
         .env("PIP_RETRIES", "1")
         .kill_on_drop(true);
     die_with_parent(&mut command);
     let mut process = command.spawn().map_err(|error| {
         Failure::Unsuccessful(format!(
-            "python3, which obtains nats-server, cannot be run: {error}\ninstall Python 3, or put \
+            "cannot run python3, which is needed to download nats-server: {error}\ninstall Python 3, or put \
              nats-server 2.12 or newer on PATH"
         ))
     })?;
     if let Some(mut stdin) = process.stdin.take() {
-        // The output of python3 explains a broken pipe better than this error.
+        // Ignore a broken pipe here, because python3's own output explains the failure better.
         let _ = stdin.write_all(OBTAIN.as_bytes()).await;
     }
     let output = process
@@ -282,8 +285,8 @@ async fn obtain() -> Result<PathBuf, Failure> {
     } else {
         let said = String::from_utf8_lossy(&output.stderr);
         Err(Failure::Unsuccessful(format!(
-            "nats-server cannot be obtained: put 2.12 or newer on PATH, or name it with \
-             `--nats-server`; without either, the Python package index has to be reachable\n{}",
+            "cannot download nats-server: check that the Python package index is reachable, put 2.12 or \
+             newer on PATH, or specify one with `--nats-server`\n{}",
             said.trim()
         )))
     }

@@ -1,4 +1,4 @@
-//! Child processes that are kept running, and that never outlive this process.
+//! Supervises child processes: restarts them when they exit, and ensures that they never outlive this process.
 
 use std::{
     convert::Infallible,
@@ -22,36 +22,36 @@ use tokio_util::sync::CancellationToken;
 use super::sign::{Sign, log_since};
 use crate::{failure::Failure, screen::Screen};
 
-/// The pause before a child that ended is started again. It doubles each time.
+/// The initial delay before restarting a child that exited. It doubles after each restart.
 const RESTART_AFTER_MIN: Duration = Duration::from_millis(500);
 const RESTART_AFTER_MAX: Duration = Duration::from_secs(15);
 
-/// A child that ran for this long is started again after the shortest pause.
+/// The uptime after which a child's restart delay resets to the minimum.
 const STEADY_AFTER: Duration = Duration::from_mins(1);
 
-/// The longest time that a child may take to stop before it is killed.
+/// How long a child may take to stop before it is killed.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
 
-/// The longest time until a child is ready. A broker reads its streams first, and the machine may
-/// be building something else meanwhile.
+/// How long a child may take to become ready. A broker must load its streams first, and the machine may be busy,
+/// for example with a build.
 const READY_WITHIN: Duration = Duration::from_mins(2);
 
-/// The time after which a message names the child that is not ready yet.
+/// The delay before reporting that a child is still not ready.
 const PATIENCE_SAID_AFTER: Duration = Duration::from_secs(10);
 
-/// The pause between two checks whether a child is ready.
+/// The initial interval between readiness checks.
 const LOOK_AGAIN_MIN: Duration = Duration::from_millis(10);
 const LOOK_AGAIN_MAX: Duration = Duration::from_millis(250);
 
-/// The part of a child's log that is shown if the child did not come up.
+/// How much of a child's log is shown if it fails to start.
 const TAIL_BYTES: u64 = 4096;
 const TAIL_LINES: usize = 12;
 
-/// The command that starts a child, and the sign that it is ready.
+/// The command that starts a child, and its readiness check.
 pub struct Recipe {
     pub name: String,
     pub log: PathBuf,
-    /// Called before each start, because an address may be known by then.
+    /// Called before each start, because an address may have become known since the last one.
     pub command: Box<dyn Fn() -> Command + Send + Sync>,
     pub sign: Sign,
 }
@@ -66,11 +66,11 @@ pub struct Child {
     task: JoinHandle<()>,
 }
 
-/// The present run of a child, or its last one.
+/// The state of a child's current or most recent run.
 #[derive(Debug, Clone, Copy)]
 struct Life {
     stage: Stage,
-    /// The length of the log at the beginning of this run.
+    /// The length of the log file when this run started.
     log_from: u64,
 }
 
@@ -81,16 +81,16 @@ enum Stage {
     Ended,
 }
 
-/// The children. Brokers are separate, because they are started first and stopped last.
+/// All supervised children. Brokers are tracked separately because they start first and stop last.
 pub struct Children {
     screen: Screen,
     hurry: CancellationToken,
-    /// Cancelled once everything is up. Before that, a child that ends is not started again, so
-    /// that its error is reported.
+    /// Canceled once startup is complete. Until then, a child that exits is not restarted, so that its error is
+    /// reported.
     is_up: CancellationToken,
     brokers: Vec<Child>,
     others: Vec<Child>,
-    /// Tasks of this process. They end before the children that do the work for them.
+    /// In-process tasks. They stop before the children that they depend on.
     tasks: Vec<JoinHandle<()>>,
     end_tasks: CancellationToken,
 }
@@ -126,7 +126,7 @@ impl Children {
         pushed(&mut self.others, child)
     }
 
-    /// Starts a task that ends before any child is stopped.
+    /// Starts a task that finishes before any child is stopped.
     pub fn start_task<F>(&mut self, task: impl FnOnce(CancellationToken) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
@@ -142,13 +142,13 @@ impl Children {
         &self.others
     }
 
-    /// Restarts children that end from now on. Fails if a child has already ended.
+    /// Enables automatic restarts. Fails if a child has already exited.
     pub fn keep_up(&self) -> Result<(), Failure> {
         self.is_up.cancel();
         let ended = |child: &&Child| child.life.borrow().stage == Stage::Ended;
         match self.brokers.iter().chain(&self.others).find(ended) {
             None => Ok(()),
-            Some(child) => Err(child.failure("has ended")),
+            Some(child) => Err(child.failure("exited")),
         }
     }
 
@@ -210,15 +210,15 @@ impl Child {
         Starts(life)
     }
 
-    /// Waits until the child is ready. Fails if the child ends before that, or takes too long.
+    /// Waits until the child is ready. Fails if the child exits first or the wait times out.
     pub async fn ready(&self) -> Result<(), Failure> {
         let mut life = self.life.clone();
         let why = tokio::select! {
             life = life.wait_for(|life| life.stage != Stage::Starting) => match life {
                 Ok(life) if life.stage == Stage::Ready => return Ok(()),
-                Ok(_) | Err(_) => "has ended before it was ready".to_owned(),
+                Ok(_) | Err(_) => "exited before it was ready".to_owned(),
             },
-            () = self.patience() => format!("is not ready after {} s", READY_WITHIN.as_secs()),
+            () = self.patience() => format!("was not ready after {} s", READY_WITHIN.as_secs()),
         };
         Err(self.failure(&why))
     }
@@ -237,7 +237,7 @@ impl Child {
     fn failure(&self, why: &str) -> Failure {
         let log_from = self.life.borrow().log_from;
         Failure::Unsuccessful(format!(
-            "`{}` {why}; the end of {}:\n{}",
+            "`{}` {why}; last lines of {}:\n{}",
             self.name,
             self.log.display(),
             tail(&self.log, log_from)
@@ -245,11 +245,11 @@ impl Child {
     }
 }
 
-/// The later starts of a child.
+/// A watcher for a child's restarts.
 pub struct Starts(watch::Receiver<Life>);
 
 impl Starts {
-    /// Waits until the child is ready again. Returns `false` if it is not started any more.
+    /// Waits until the child is ready again. Returns `false` if it will not be restarted.
     pub async fn next(&mut self) -> bool {
         self.0.changed().await.is_ok()
             && self
@@ -288,7 +288,7 @@ impl Watcher {
                         () = self.stop.cancelled() => return self.terminate(&mut process).await,
                     }
                 }
-                Err(error) => format!("cannot be started: {error}"),
+                Err(error) => format!("failed to start: {error}"),
             };
             self.announce.send_modify(|life| life.stage = Stage::Ended);
             if !self.is_up.is_cancelled() {
@@ -299,7 +299,7 @@ impl Watcher {
                 wait = RESTART_AFTER_MIN;
             }
             let text = format!(
-                "`{}` ended ({end}) and is started again in {} ms; see {}",
+                "`{}` exited ({end}), restarting in {} ms; see {}",
                 recipe.name,
                 wait.as_millis(),
                 recipe.log.display()
@@ -313,7 +313,7 @@ impl Watcher {
         }
     }
 
-    /// Reports when the child is ready, and then waits for as long as the child runs.
+    /// Reports when the child becomes ready. Never returns.
     async fn say_when_ready(
         &self,
         recipe: &Recipe,
@@ -328,7 +328,7 @@ impl Watcher {
         self.announce.send_modify(|life| life.stage = Stage::Ready);
         if let Some(since) = down_since.take() {
             let text = format!(
-                "`{}` is ready again, {} ms after it ended",
+                "`{}` is ready again, {} ms after it exited",
                 recipe.name,
                 since.elapsed().as_millis()
             );
@@ -344,8 +344,7 @@ impl Watcher {
             () = self.hurry.cancelled() => false,
         };
         if !ended {
-            // This reaps the process too. An error means that the process is gone already, which is
-            // as good.
+            // This also reaps the process. An error means that it has already exited, which is fine.
             let _ = process.kill().await;
         }
     }
@@ -366,15 +365,16 @@ fn spawn(recipe: &Recipe) -> io::Result<tokio::process::Child> {
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)
         .stderr(log)
-        // A Ctrl-C in the terminal is for this process, which stops its children in order.
+        // Use a separate process group, so that Ctrl-C reaches only this process, which stops its children in
+        // order.
         .process_group(0)
         .kill_on_drop(true);
     die_with_parent(&mut command);
     command.spawn()
 }
 
-/// Makes a child die with this process, so that kill -9 leaves nothing behind. Only Linux can do
-/// that. The death that counts is that of the thread that starts the child: see `main`.
+/// Kills the child when this process dies, so that kill -9 leaves no orphans. Works only on Linux. The signal is
+/// tied to the thread that starts the child: see `main`.
 #[expect(unsafe_code, reason = "the death signal is set between fork and exec")]
 pub fn die_with_parent(command: &mut Command) {
     #[cfg(target_os = "linux")]
@@ -384,11 +384,11 @@ pub fn die_with_parent(command: &mut Command) {
         unsafe {
             command.pre_exec(move || {
                 libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
-                // The parent may have died before the line above.
+                // The parent may have died before the `prctl` call.
                 if u32::try_from(libc::getppid()) == Ok(parent) {
                     Ok(())
                 } else {
-                    Err(io::Error::other("the parent is gone"))
+                    Err(io::Error::other("the parent process has exited"))
                 }
             });
         }
@@ -397,16 +397,16 @@ pub fn die_with_parent(command: &mut Command) {
     let _ = command;
 }
 
-#[expect(unsafe_code, reason = "tokio can only kill")]
+#[expect(unsafe_code, reason = "tokio can only send SIGKILL")]
 fn signal(process: &tokio::process::Child, signal: libc::c_int) {
     let pid = process.id().and_then(|pid| libc::pid_t::try_from(pid).ok());
     if let Some(pid) = pid {
-        // SAFETY: the child has an id only until it is reaped, so the pid is its own.
+        // SAFETY: `id()` returns a pid only until the child is reaped, so the pid cannot have been reused.
         unsafe { libc::kill(pid, signal) };
     }
 }
 
-/// The last lines that a child logged in its present run.
+/// Returns the last lines that a child logged in its current run.
 fn tail(log: &Path, log_from: u64) -> String {
     let length = fs::metadata(log).map_or(0, |log| log.len());
     let from = log_from.max(length.saturating_sub(TAIL_BYTES));

@@ -1,5 +1,4 @@
-//! The directory that holds everything of one control plane. It is private to its owner, and one
-//! process uses it at a time.
+//! The data directory of one control plane. It is private to its owner and used by one process at a time.
 
 use std::{
     ffi::OsStr,
@@ -19,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::args::Args;
 use crate::{context::write_private, failure::Failure, install::Survives};
 
-/// A first plan to try. It uses `echo`, which comes with every executor.
+/// An example plan. It uses `echo`, which is built into every executor.
 const EXAMPLE: &str = r#"{
   "steps": [
     { "id": "hello", "uses": "core.echo/echo", "with": { "message": "hello" } }
@@ -30,10 +29,10 @@ const EXAMPLE: &str = r#"{
 const LOCK: &str = "lock";
 const SETTINGS: &str = "settings.json";
 
-/// The form of the directory. A version that makes what this one would misread raises it.
+/// The directory format version. Increment it for any change that older releases would misread.
 const FORMAT: u32 = 1;
 
-/// The identities that `up` made, with their tokens.
+/// The file with the identities that `up` created and their tokens.
 pub const CREDENTIALS: &str = "credentials.json";
 
 /// Files that an interrupted first start may leave before the settings are written.
@@ -49,30 +48,30 @@ const BEFORE_SETTINGS: [&str; 9] = [
     "settings.part",
 ];
 
-/// The directory, locked for as long as a process uses it.
+/// The data directory, locked while a process uses it.
 pub struct Directory {
     root: PathBuf,
-    /// The lock. It is released when the file is closed, however the process ends.
+    /// The lock file. The lock is released when the file is closed, however the process exits.
     _lock: File,
 }
 
-/// Settings that are kept from one start to the next.
+/// Settings that persist across restarts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Settings {
     pub workspace: WorkspaceId,
     pub streams: u8,
     pub durability: Survives,
-    /// Names that the worker's broker user was given. That user may now serve all skills of the
-    /// workspace, but an older version that starts here needs the names.
+    /// The entry points granted to the worker's broker user. That user may serve every skill in the workspace, but
+    /// an older version started in this directory needs the list.
     pub serves: Vec<String>,
-    /// True if stored events are published again.
+    /// True if stored events are republished.
     #[serde(default)]
     pub republish: bool,
-    /// The file of destinations for notices. Without it, no notifier runs.
+    /// The notification destinations file. If absent, no notifier runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notices: Option<PathBuf>,
-    /// See [`FORMAT`]. The first version did not write it.
+    /// See [`FORMAT`]. Missing in directories written by the first version.
     #[serde(default = "first_format")]
     format: u32,
 }
@@ -84,9 +83,9 @@ fn first_format() -> u32 {
 impl Directory {
     pub fn open(path: &Path) -> Result<Self, Failure> {
         Self::prepared(path).map_err(|failure| match failure {
-            // The file system refused something.
+            // A file system error.
             Failure::Other(error) => Failure::Unsuccessful(format!(
-                "{error:#}\nname a directory that you may write to with `--data`"
+                "{error:#}\nspecify a writable directory with `--data`"
             )),
             other @ (Failure::Refused(_)
             | Failure::Unsuccessful(_)
@@ -115,10 +114,10 @@ impl Directory {
         ] {
             make_private(&part)?;
         }
-        // Addresses of an earlier run would be taken for those of this one.
+        // Stale addresses from an earlier run would be mistaken for this run's.
         remove_addresses(&directory.run()).context("cannot clear `run`")?;
         fs::write(directory.example(), EXAMPLE).context("cannot write the example")?;
-        // The directory may lie in a checkout, and holds secrets.
+        // The directory contains secrets and may be inside a Git checkout.
         match File::create_new(directory.root.join(".gitignore")) {
             Ok(mut file) => file
                 .write_all(b"*\n")
@@ -137,22 +136,22 @@ impl Directory {
         &self.root
     }
 
-    /// Passwords of the broker's users.
+    /// Returns the directory of broker passwords.
     pub fn secrets(&self) -> PathBuf {
         self.root.join("secrets")
     }
 
-    /// The key that signs checkpoints of the log.
+    /// Returns the path of the key that signs log checkpoints.
     pub fn checkpoint_key(&self) -> PathBuf {
         self.secrets().join("checkpoints.pem")
     }
 
-    /// The key that seals sessions of browsers.
+    /// Returns the path of the key that seals browser sessions.
     pub fn session_key(&self) -> PathBuf {
         self.secrets().join("sessions.key")
     }
 
-    /// Private keys of publishers.
+    /// Returns the directory of publishers' private keys.
     pub fn keys(&self) -> PathBuf {
         self.root.join("keys")
     }
@@ -165,17 +164,17 @@ impl Directory {
         self.logs().join(format!("{child}.log"))
     }
 
-    /// The broker's configuration and streams.
+    /// Returns the directory of the broker's configuration and streams.
     pub fn broker(&self) -> PathBuf {
         self.root.join("broker")
     }
 
-    /// The directory where children write their addresses.
+    /// Returns the directory where children write their addresses.
     pub fn run(&self) -> PathBuf {
         self.root.join("run")
     }
 
-    /// The addresses of the metrics, in the form that Prometheus reads.
+    /// Returns the path of the Prometheus targets file.
     pub fn targets(&self) -> PathBuf {
         self.run().join("prometheus.json")
     }
@@ -192,7 +191,7 @@ impl Directory {
         self.root.join("context.json")
     }
 
-    /// The addresses that broker and API had last.
+    /// Returns the path of the file with the last broker and API addresses.
     pub fn addresses(&self) -> PathBuf {
         self.root.join("addresses.json")
     }
@@ -201,7 +200,7 @@ impl Directory {
         self.examples().join("hello.json")
     }
 
-    /// The files of the demonstration: skills, intents, and the worker's program.
+    /// Returns the directory of the demo files: skills, intents and the worker program.
     pub fn demo(&self) -> PathBuf {
         self.examples().join("demo")
     }
@@ -220,14 +219,14 @@ impl Directory {
 }
 
 impl Settings {
-    /// Loads the settings, or makes them at the first start, and applies the arguments. `--streams`
-    /// and `--workspace` cannot be changed after the first start.
+    /// Loads the settings, creating them on the first start, and applies the arguments. `--streams` and
+    /// `--workspace` cannot be changed after the first start.
     pub fn settle(directory: &Directory, args: &Args) -> Result<Self, Failure> {
         let file = directory.settings();
         let before: Option<Self> = match fs::read(&file) {
             Ok(bytes) => Some(
                 serde_json::from_slice(&bytes)
-                    .with_context(|| format!("`{}` cannot be read", file.display()))?,
+                    .with_context(|| format!("cannot parse `{}`", file.display()))?,
             ),
             Err(_) => None,
         };
@@ -246,8 +245,8 @@ impl Settings {
         });
         let fixed = |name: &str, is: String, wanted: Option<String>| match wanted {
             Some(wanted) if wanted != is => Err(Failure::Usage(format!(
-                "`{}` was made with {name} {is}, not {wanted}: leave the option out, or use \
-                 another directory with `--data`",
+                "`{}` was created with {name} {is}, not {wanted}: omit the option, or use another directory \
+                 with `--data`",
                 directory.root.display()
             ))),
             Some(_) | None => Ok(()),
@@ -285,39 +284,38 @@ fn make_private(path: &Path) -> Result<(), Failure> {
         .recursive(true)
         .mode(0o700)
         .create(path)
-        .with_context(|| format!("cannot make `{}`", path.display()))?;
+        .with_context(|| format!("cannot create `{}`", path.display()))?;
     Ok(())
 }
 
-/// Checks that the directory can be used. Nothing is changed in a directory that belongs to someone
-/// else, or that holds other things.
+/// Checks that the directory is safe to use. Does not modify a directory that belongs to another user or contains
+/// unrelated files.
 fn claim(root: &Path) -> Result<(), Failure> {
     let unusable = || format!("cannot use `{}`", root.display());
     let metadata = fs::metadata(root).with_context(unusable)?;
     if metadata.uid() != user() {
         return Err(Failure::Usage(format!(
-            "`{}` belongs to another user: name a directory of your own with `--data`",
+            "`{}` belongs to another user: specify a directory that you own with `--data`",
             root.display()
         )));
     }
     if metadata.mode() & 0o022 != 0 {
         return Err(Failure::Usage(format!(
-            "others may write to `{root}`: `chmod go-w` it if you know everything in it, or name \
-             another directory with `--data`",
+            "`{root}` is writable by other users: run `chmod go-w` on it if you trust its contents, or \
+             specify another directory with `--data`",
             root = root.display()
         )));
     }
     if is_newer(root) {
         return Err(Failure::Unsuccessful(format!(
-            "`{}` was made by a newer version of this command: use that version, or another directory \
+            "`{}` was created by a newer version of `controlplane`: use that version, or another directory \
              with `--data`",
             root.display()
         )));
     }
     if let Some(stranger) = stranger(root).with_context(unusable)? {
         return Err(Failure::Usage(format!(
-            "`{}` holds what no control plane made, such as `{stranger}`: name a new or an empty \
-             directory with `--data`",
+            "`{}` contains unrelated files, such as `{stranger}`: specify a new or empty directory with `--data`",
             root.display()
         )));
     }
@@ -325,7 +323,7 @@ fn claim(root: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// True if a newer version made the directory in a form that this one does not know.
+/// Returns true if the directory has a newer format than this version supports.
 fn is_newer(root: &Path) -> bool {
     #[derive(Deserialize)]
     struct Made {
@@ -335,8 +333,8 @@ fn is_newer(root: &Path) -> bool {
     serde_json::from_slice::<Made>(&settings).is_ok_and(|made| made.format > FORMAT)
 }
 
-/// A file in the directory that no control plane made. `None` if the directory is a control
-/// plane's, or empty.
+/// Finds a file that does not belong to a control plane. Returns `None` if the directory is empty or is a control
+/// plane's.
 fn stranger(root: &Path) -> io::Result<Option<String>> {
     let settings = fs::read(root.join(SETTINGS));
     if settings.is_ok_and(|bytes| serde_json::from_slice::<Settings>(&bytes).is_ok()) {
@@ -355,10 +353,10 @@ fn stranger(root: &Path) -> io::Result<Option<String>> {
 
 #[expect(
     unsafe_code,
-    reason = "the standard library does not tell who runs this"
+    reason = "the standard library does not expose the effective user ID"
 )]
 fn user() -> u32 {
-    // SAFETY: it takes nothing, and always succeeds.
+    // SAFETY: `geteuid` takes no arguments and always succeeds.
     unsafe { libc::geteuid() }
 }
 
@@ -395,8 +393,7 @@ fn lock(path: &Path) -> Result<File, Failure> {
             let mut holder = String::new();
             let _ = file.read_to_string(&mut holder);
             Err(Failure::Unsuccessful(format!(
-                "another control plane (process {}) uses `{}`: stop it, or use another directory \
-                 with `--data`",
+                "another control plane (process {}) is using `{}`: stop it, or use another directory with `--data`",
                 holder.trim(),
                 path.parent().unwrap_or(path).display()
             )))

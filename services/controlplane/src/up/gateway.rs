@@ -1,10 +1,9 @@
-//! A single address for commands and queries. Each request goes unchanged to the service that
-//! answers it, and the answer comes back as it arrives, live feeds included. The gateway decides
-//! nothing, and does not check who asks. Paths that are neither in the API nor in the browser console
-//! are not passed on.
+//! A reverse proxy that provides a single address for commands and queries. It forwards each request unchanged to
+//! the service that handles it, and streams the response back, including live feeds. It makes no decisions and does
+//! not authenticate callers. It forwards only paths that belong to the API or the browser console.
 //!
-//! Only the gateway knows the codes of sign-in links. It replaces a code by the token of a local user,
-//! which the projector then checks like any other.
+//! Only the gateway knows the codes in sign-in links. It exchanges a code for a local user's token, which the
+//! projector then checks like any other.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -53,21 +52,20 @@ use crate::{
     mcp::door::Door,
 };
 
-/// The most connections at once. Each has a second connection behind it, and a process may usually
-/// open 1,024 files.
+/// The maximum number of concurrent connections. Each needs a second, upstream connection, and the usual limit is
+/// 1,024 open files per process.
 const CONNECTIONS_MAX: usize = 440;
 
-/// The longest time until an answer begins. The longest command answers after 10 s that it is
-/// pending.
+/// The timeout for the start of a response. The slowest command reports that it is pending after 10 s.
 const ANSWER_WITHIN: Duration = Duration::from_mins(1);
 
-/// The time that both services have to say whether they are ready.
+/// The timeout for each service's readiness check.
 const READY_WITHIN: Duration = Duration::from_secs(5);
 
-/// The header that tells a service how the browser's connection is encrypted.
+/// The header that tells a service whether the browser's connection is encrypted.
 static PROTOCOL: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
-/// Headers about a single connection, and not about the request.
+/// Hop-by-hop headers, which describe a single connection and are not forwarded.
 static HOP_BY_HOP: [HeaderName; 8] = [
     CONNECTION,
     HeaderName::from_static("keep-alive"),
@@ -95,8 +93,7 @@ struct Gateway {
 }
 
 impl Behind {
-    /// The door for agents, which asks the services like any other client. `url` is the address of the
-    /// gateway.
+    /// Creates the MCP endpoint, which calls the services like any other client. `url` is the gateway's URL.
     pub fn door(&self, url: &str) -> Result<Door, Failure> {
         let [commands, queries] = [self.intake, self.projector].map(|it| format!("http://{it}"));
         let bare = Bare::new(api::client()?, commands, queries);
@@ -104,16 +101,16 @@ impl Behind {
     }
 }
 
-/// Makes a link that signs a browser in once, as the user whose token it is. `url` is the address of the
-/// gateway, which has to know the same `codes`. The code stands behind `#`, so no browser sends it with
-/// the request for the page, and no log has it.
+/// Creates a one-time link that signs a browser in as the token's owner. `url` is the URL of the gateway, which
+/// must share the same `codes`. The code is in the URL fragment, so browsers do not send it with the page request
+/// and it never appears in logs.
 pub fn sign_in_link(codes: &Codes, url: &str, token: &str) -> String {
     let code = random_text();
     codes.add(&code, token);
     format!("{url}/sign-in#code={code}")
 }
 
-/// Serves until `stop`, and then for as long as open requests may take.
+/// Serves until `stop` is canceled, and then waits for open requests to drain.
 pub async fn serve(
     codes: Codes,
     listener: TcpListener,
@@ -124,9 +121,8 @@ pub async fn serve(
 ) {
     let mut connector = HttpConnector::new();
     connector.set_nodelay(true);
-    // Each request has its own connection. A service closes the connection on which it refused a
-    // request without reading all of it. The next request on that connection would fail, and its
-    // sender would not know whether it was carried out.
+    // Do not reuse connections. A service closes a connection after rejecting a request without reading all of it.
+    // The next request on that connection would fail, and its sender would not know whether it took effect.
     let client = Client::builder(TokioExecutor::new())
         .pool_max_idle_per_host(0)
         .build(connector);
@@ -179,28 +175,28 @@ async fn forward(State(gateway): State<Gateway>, request: Request) -> Response {
     }
 }
 
-/// The announced length of a body that no service accepts.
+/// Returns the declared body length if it exceeds the services' limit.
 fn oversized(request: &Request) -> Option<usize> {
     let length = request.headers().get(CONTENT_LENGTH)?.to_str().ok()?;
     let length = length.parse().ok()?;
     (length > REQUEST_BYTES_MAX).then_some(length)
 }
 
-/// Rejects an oversized request. A service would close the connection while the body is still being sent,
-/// and the client would see a broken connection instead of the reason.
+/// Drains and rejects an oversized request. A service would close the connection while the body is still being
+/// sent, so the client would see a broken connection instead of the reason.
 async fn discard(request: Request, length: usize) -> Problem {
     const DISCARD_WITHIN: Duration = Duration::from_secs(5);
     let chunks = request.into_body().into_data_stream();
     let _ = timeout(DISCARD_WITHIN, chunks.try_for_each(|_| future::ok(()))).await;
     let detail = format!(
-        "the body has {length} bytes, and the limit is {REQUEST_BYTES_MAX}; send a link to the data instead"
+        "the body is {length} bytes, but the limit is {REQUEST_BYTES_MAX}; send a link to the data instead"
     );
     Problem::new(Code::BodyTooLarge, detail)
 }
 
 impl Gateway {
-    /// Has the projector check a token, or the one that a code stands for. A code is used up only if the
-    /// projector could answer.
+    /// Forwards a sign-in to the projector, exchanging a code for its token if there is one. The code is consumed
+    /// only if the projector responds without a server error.
     async fn sign_in(&self, request: Request) -> Result<Response, Refused> {
         let (request, code) = self.codes.redeem(request).await?;
         let answered = self.pass(request, self.behind.projector).await;
@@ -219,7 +215,7 @@ impl Gateway {
             Problem::new(Code::ServiceUnavailable, format!("{why}: {advice}"))
         };
         *request.uri_mut() = at(to, request.uri().path_and_query())
-            .ok_or_else(|| unavailable("it cannot be addressed"))?;
+            .ok_or_else(|| unavailable("the service's address is invalid"))?;
         let headers = request.headers_mut();
         clear(headers);
         if self.is_encrypted {
@@ -228,28 +224,28 @@ impl Gateway {
         let answer = timeout(ANSWER_WITHIN, self.client.request(request));
         let response = answer
             .await
-            .map_err(|_| unavailable("it did not answer in time"))?
-            .map_err(|_| unavailable("it cannot be reached, or broke off"))?;
+            .map_err(|_| unavailable("the service did not respond in time"))?
+            .map_err(|_| unavailable("the service is unreachable or closed the connection"))?;
         let mut response = response.map(Body::new);
         clear(response.headers_mut());
         Ok(response)
     }
 
-    /// The reason why a service is not ready, or `None` if it is.
+    /// Returns the reason why a service is not ready, or `None` if it is ready.
     async fn unready(&self, service: SocketAddr) -> Option<Value> {
         let path = PathAndQuery::from_static("/readyz");
         let request = Request::get(at(service, Some(&path))?).body(Body::empty());
         let answered = timeout(READY_WITHIN, self.client.request(request.ok()?)).await;
         match answered {
             Ok(Ok(response)) if response.status().is_success() => None,
-            Ok(Ok(_)) => Some("it says that it is not ready".into()),
-            Ok(Err(_)) => Some("it cannot be reached".into()),
-            Err(_) => Some("it does not answer".into()),
+            Ok(Ok(_)) => Some("the service reports that it is not ready".into()),
+            Ok(Err(_)) => Some("the service is unreachable".into()),
+            Err(_) => Some("the service is not responding".into()),
         }
     }
 }
 
-/// The gateway is ready if both services are, because only then all requests can be answered.
+/// Reports ready only if both services are, because both are needed to serve all requests.
 async fn ready(State(gateway): State<Gateway>) -> (StatusCode, Json<Value>) {
     let Behind { intake, projector } = gateway.behind;
     let (intake, projector) = tokio::join!(gateway.unready(intake), gateway.unready(projector));
@@ -276,7 +272,7 @@ fn at(address: SocketAddr, path: Option<&PathAndQuery>) -> Option<Uri> {
         .ok()
 }
 
-/// Removes headers about a single connection, including those that `Connection` names.
+/// Removes hop-by-hop headers, including those listed in `Connection`.
 fn clear(headers: &mut HeaderMap) {
     let named: Vec<HeaderName> = headers
         .get_all(CONNECTION)

@@ -1,5 +1,4 @@
-//! Everything that is settled before a process starts: the settings, the principals, and the
-//! address of the API.
+//! The setup that is resolved before any process starts: the settings, the principals and the API address.
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +24,7 @@ use crate::{
     screen::Screen,
 };
 
-/// The usual address of a control plane on one machine, if nothing else is there.
+/// The default address of a local control plane, if it is free.
 const USUAL_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080);
 
 pub struct Ground<'a> {
@@ -37,12 +36,12 @@ pub struct Ground<'a> {
     pub encryption: Option<Arc<Tls>>,
     pub listener: TcpListener,
     pub people: BTreeMap<String, Identity>,
-    /// All principals that the services and the broker must know.
+    /// All principals that the services and the broker must recognize.
     pub principals: Document,
 }
 
 impl<'a> Ground<'a> {
-    /// Settles everything, and reports arguments that are wrong or missing.
+    /// Resolves the setup, and reports invalid or missing arguments.
     pub async fn settle(
         directory: &'a Directory,
         args: &'a Args,
@@ -50,7 +49,7 @@ impl<'a> Ground<'a> {
     ) -> Result<Self, Failure> {
         let (nats_tls, encryption) = (broker_files(args)?, args.encryption.load(args.listen)?);
         if let Some(notices) = &args.notices {
-            // A faulty file is not remembered.
+            // Validate first, so that an invalid file is not saved in the settings.
             check_destinations(notices.file()?.as_deref())?;
         }
         let settings = Settings::settle(directory, args)?;
@@ -62,7 +61,7 @@ impl<'a> Ground<'a> {
             screen.note("traces", ignored);
         }
         if let Some(collector) = traces.to {
-            let text = format!("of every service go to {}", collector.origin());
+            let text = format!("all services export to {}", collector.origin());
             screen.note("traces", &text);
         }
         let listener = listener(directory, args.listen, screen).await?;
@@ -87,25 +86,23 @@ fn check_destinations(file: Option<&Path>) -> Result<(), Failure> {
     checked.map_err(|error| {
         let reason = chain(&error);
         Failure::Usage(format!(
-            "{reason}\ncorrect it, or go on without notices: `--notices off`"
+            "{reason}\nfix the file, or disable notifications with `--notices off`"
         ))
     })
 }
 
-/// Certificates for a broker that was named with `--nats-url`.
+/// Returns the TLS files for an external broker (`--nats-url`).
 fn broker_files(args: &Args) -> Result<NatsTls, Failure> {
     let files = args.nats_tls.absolute()?;
     if args.nats_url.is_none() && !files.is_default() {
         return Err(Failure::Usage(
-            "`--nats-ca`, `--nats-cert` and `--nats-key` are for a broker that is named with \
-             `--nats-url`"
-                .to_owned(),
+            "`--nats-ca`, `--nats-cert` and `--nats-key` require `--nats-url`".to_owned(),
         ));
     }
     Ok(files)
 }
 
-/// Listens at the address that was asked for, or else at the previous one.
+/// Listens on the requested address, or else on the previous one.
 async fn listener(
     directory: &Directory,
     asked: Option<SocketAddr>,
@@ -113,7 +110,7 @@ async fn listener(
 ) -> Result<TcpListener, Failure> {
     let unusable = |address, error| {
         Failure::Unsuccessful(format!(
-            "cannot listen on {address}: {error}\nname another address with `--listen`"
+            "cannot listen on {address}: {error}\nspecify another address with `--listen`"
         ))
     };
     let (ip, usual) = match asked {
