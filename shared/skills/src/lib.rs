@@ -1,17 +1,16 @@
-//! Skill manifests: the bytes that are signed, the signature, and everything that is checked
-//! before a skill is accepted.
+//! Skill manifests: their canonical bytes, their signatures, and all checks that run before a skill is accepted.
 //!
-//! The crate is pure: the trust document and the instant are arguments. Deliberately absent: the
-//! catalogue of installed skills (a fold, in `domain`), any way to fetch a key or a schema, and
-//! signing with RSA. RSA keys live in key stores, and are only verified here.
+//! The crate is pure: the trust document and the current time are arguments. By design, it does not contain the
+//! catalog of installed skills (a fold in `domain`), cannot fetch keys or schemas, and cannot sign with RSA. RSA
+//! keys are kept in key stores, so this crate only verifies their signatures.
 //!
 //! * [`canonical`]: the bytes that a publisher signs
-//! * [`key`]: keys in the forms that people and documents use
-//! * [`signature`]: making and checking signatures
-//! * [`entry_point`]: the addresses under which skills are called
-//! * [`mod@verify`]: all checks, with every finding at once
+//! * [`key`]: parses and encodes keys
+//! * [`signature`]: creates and verifies signatures
+//! * [`entry_point`]: the addresses at which skills are called
+//! * [`mod@verify`]: runs all checks and reports all findings at once
 //! * [`fault`]: the findings and their codes
-//! * [`mod@review`]: mistakes that keep a new manifest out
+//! * [`mod@review`]: authoring errors that block the installation of a new manifest
 
 pub mod canonical;
 pub mod entry_point;

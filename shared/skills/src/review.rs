@@ -1,8 +1,7 @@
-//! Finds the mistakes of a manifest's author, when the manifest is signed and before it is
-//! installed.
+//! Finds authoring errors in a manifest, when it is signed and before it is installed.
 //!
-//! The review is not part of [`mod@crate::verify`], by which every installation is derived again.
-//! So a skill that was installed before a rule existed stays installed.
+//! The review is separate from [`mod@crate::verify`], which replay uses to rederive every installation. A skill
+//! that was installed before a review rule existed therefore stays installed.
 
 use contracts::{
     ids::ActionName,
@@ -28,19 +27,19 @@ use crate::{
 
 mod playbooks;
 
-/// The members of `metadata` that have a meaning here.
+/// The fields of `metadata` that the control plane reads.
 const READ: [&str; 3] = ["description", "actions", "playbooks"];
 
 /// Findings, each with a JSON pointer into the manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Review {
-    /// Faults that keep the manifest from being installed.
+    /// Errors that prevent the manifest from being installed.
     pub faults: Vec<Finding>,
-    /// Warnings about a manifest that can be installed, but may not do what its author thinks.
+    /// Warnings about a manifest that can be installed but may not behave as its author intends.
     pub warnings: Vec<Finding>,
 }
 
-/// Checks the rules that hold for new manifests only.
+/// Checks the rules that apply only to new manifests.
 pub fn review(manifest: &SkillManifest) -> Review {
     let mut review = Review::default();
     let Some(metadata) = manifest.metadata.given() else {
@@ -71,13 +70,12 @@ pub fn review(manifest: &SkillManifest) -> Review {
     review
 }
 
-/// Finds every fault that keeps a manifest from being installed, whoever signs it, and the
-/// warnings. Compiles the manifest's schemas, which may take a while.
+/// Returns all warnings and every error that prevents installing a manifest, regardless of who signs it. Compiles
+/// the manifest's schemas, which can be slow.
 pub fn complete(manifest: &SkillManifest) -> Review {
     let mut review = review(manifest);
     let mut others = of_manifest(manifest);
-    // The faults of a manifest that does not parse are reported by member, if a schema can find
-    // them.
+    // If the manifest does not parse, prefer the per-field errors from schema validation.
     if !review.faults.is_empty() {
         others.retain(|fault| !matches!(fault, Fault::Metadata(_)));
     }
@@ -93,8 +91,7 @@ pub fn complete(manifest: &SkillManifest) -> Review {
     review
 }
 
-/// The faults as the issues of a verification, for a caller who asks before a manifest is
-/// installed.
+/// Returns the review errors as verification issues, for a caller that verifies a manifest before installing it.
 pub fn issues(manifest: &SkillManifest) -> Vec<VerificationIssue> {
     let faults = review(manifest).faults.into_iter();
     let issues = faults.map(|fault| VerificationIssue {
@@ -104,7 +101,7 @@ pub fn issues(manifest: &SkillManifest) -> Vec<VerificationIssue> {
     issues.collect()
 }
 
-/// The issues of a verification as findings, each with its place in the manifest if it has one.
+/// Adds the manifest path to each verification issue that has one.
 pub fn placed(manifest: &SkillManifest, issues: Vec<Finding>) -> Vec<Finding> {
     let faults = of_manifest(manifest);
     let issues = issues.into_iter().map(|issue| {
@@ -121,7 +118,7 @@ fn found(fault: &Fault) -> Finding {
     finding(fault.path(), fault.code().as_str(), fault.to_string())
 }
 
-/// True if a JSON pointer equals `other` or is below it.
+/// Returns true if a JSON pointer equals `other` or is nested under it.
 fn is_within(pointer: &str, other: &str) -> bool {
     let rest = pointer.strip_prefix(other);
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
@@ -137,8 +134,8 @@ impl Review {
     }
 }
 
-/// Checks the names of the members. Other systems may use `metadata` freely, and their members mean
-/// nothing here. But actions or playbooks under a misspelt name would be lost silently.
+/// Checks the field names of `metadata`. Other systems may add their own fields, which are ignored, but actions or
+/// playbooks under a misspelled name would be lost silently.
 fn members(metadata: &Map<String, Value>, review: &mut Review) {
     for (name, value) in metadata {
         if READ.contains(&name.as_str()) {
@@ -149,12 +146,12 @@ fn members(metadata: &Map<String, Value>, review: &mut Review) {
             Some(meant) if value.is_object() && !metadata.contains_key(meant) => review.fault(
                 &path,
                 UNKNOWN_MEMBER,
-                format!("there is no such member; did you mean `{meant}`?"),
+                format!("unknown field: did you mean `{meant}`?"),
             ),
             Some(_) | None => review.warn(
                 &path,
                 UNKNOWN_MEMBER,
-                "the control plane reads nothing of it".to_owned(),
+                "the control plane ignores this field".to_owned(),
             ),
         }
     }
@@ -170,14 +167,14 @@ fn object<'a>(
         None => None,
         Some(_) => {
             let path = join("/metadata", name);
-            review.fault(&path, WRONG_TYPE, "this is an object".to_owned());
+            review.fault(&path, WRONG_TYPE, "must be an object".to_owned());
             None
         }
     };
     members.into_iter().flatten()
 }
 
-/// Returns the value if it fits its schema.
+/// Returns the value if it matches its schema, and records the errors otherwise.
 fn fitting<'a>(
     path: &str,
     schema: &Value,
@@ -193,7 +190,7 @@ fn fitting<'a>(
     fits.then_some(value)
 }
 
-/// Checks the limits of an action. A manifest may not ask for more than a draft may.
+/// Checks the limits of an action. A manifest is subject to the same limits as a draft.
 fn limits(path: &str, action: &Value, review: &mut Review) {
     let mut findings = Findings::default();
     if let Some(retry) = action.get("retry").filter(|it| !it.is_null()) {
@@ -205,13 +202,12 @@ fn limits(path: &str, action: &Value, review: &mut Review) {
     review.faults.extend(findings.into_sorted());
 }
 
-/// Checks the pointers to an amount. Policies see only the amount at the place that the manifest
-/// names, so a pointer to nowhere would hide it.
+/// Checks the pointers to an amount. Policies see only the amount at the path that the manifest specifies, so a
+/// dangling pointer would hide it.
 fn amount(path: &str, action: &ActionDefinition, review: &mut Review) {
     let Some(amount) = &action.amount else {
         if action.effect == Effect::Money {
-            let message = "this moves money and says not where its amount stands, so that policies see none; add \
-                           `amount`";
+            let message = "this action moves money but does not specify its amount, so policies cannot see it: add `amount`";
             review.warn(&join(path, "amount"), MISSING_MEMBER, message.to_owned());
         }
         return;
@@ -227,7 +223,7 @@ fn amount(path: &str, action: &ActionDefinition, review: &mut Review) {
     }
 }
 
-/// Checks the pointers to inputs that policies see.
+/// Checks the pointers to the inputs that are visible to policies.
 fn visible(path: &str, action: &ActionDefinition, review: &mut Review) {
     for (name, at) in &action.visible {
         let path = join(&format!("{path}/visible"), name);
@@ -236,7 +232,7 @@ fn visible(path: &str, action: &ActionDefinition, review: &mut Review) {
     }
 }
 
-/// Checks that the inputs may have a value of one of these types at a pointer.
+/// Checks that the input schema allows a value of one of these types at a pointer.
 fn pointer(
     path: &str,
     action: &ActionDefinition,
@@ -249,7 +245,7 @@ fn pointer(
             let found = types(schema);
             if !found.is_empty() && !kinds.iter().any(|kind| found.contains(kind)) {
                 let message = format!(
-                    "the input at `{pointer}` is {}, and this is {}",
+                    "the input at `{pointer}` has type {}, but must have type {}",
                     found.join(" or "),
                     kinds.first().copied().unwrap_or_default()
                 );
@@ -262,7 +258,7 @@ fn pointer(
             let names = names.into_iter().flat_map(Map::keys).take(10);
             let names: Vec<_> = names.map(|name| format!("`{}`", join("", name))).collect();
             let message = format!(
-                "the inputs have nothing at `{pointer}`; they have {}",
+                "the input schema has no field at `{pointer}`; its fields are {}",
                 names.join(", ")
             );
             review.fault(path, INVALID_VALUE, message);
@@ -270,10 +266,10 @@ fn pointer(
     }
 }
 
-/// True if a schema lists the members of its instances. A member that is not listed is then hardly
-/// intended.
+/// Returns true if the parent schema of `pointer` lists its fields, in which case an unlisted field is probably a
+/// mistake.
 fn is_listed(schema: &Value, pointer: &str) -> bool {
-    /// Keywords that may describe members in another place.
+    /// Keywords that may describe fields outside `properties`.
     const ELSEWHERE: [&str; 10] = [
         "$ref",
         "$dynamicRef",

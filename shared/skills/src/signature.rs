@@ -1,4 +1,4 @@
-//! Signs manifests, and checks their signatures.
+//! Signs manifests and verifies their signatures.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{
@@ -17,19 +17,19 @@ use crate::{
 pub enum SignError {
     #[error("the manifest has no canonical form")]
     NoCanonicalForm(#[from] NoCanonicalForm),
-    #[error("the public key cannot be written")]
+    #[error("cannot encode the public key")]
     Key(#[from] InvalidPublicKey),
 }
 
-/// The period in which a signature is offered. The signature covers neither instant, so a receiver
-/// may only refuse because of them.
+/// The stated validity period of a signature. The signature covers neither timestamp, so a verifier may use them
+/// only to reject it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Validity {
     pub issued_at: Option<Timestamp>,
     pub expires_at: Option<Timestamp>,
 }
 
-/// Signs the manifest with `key`, and replaces any signature that it had.
+/// Signs the manifest with `key`, replacing any existing signature.
 pub fn sign(
     manifest: &SkillManifest,
     key: &SigningKey,
@@ -50,7 +50,7 @@ pub fn sign(
     })
 }
 
-/// The key of a signature in a supported form, whoever it belongs to.
+/// Parses the public key of a signature, without checking whether it is trusted.
 pub(crate) fn key_of(signature: &ManifestSignature) -> Result<PublicKey, Fault> {
     let stated = Algorithm::named(&signature.algorithm)
         .ok_or_else(|| Fault::Algorithm(signature.algorithm.chars().take(40).collect()))?;
@@ -64,7 +64,7 @@ pub(crate) fn key_of(signature: &ManifestSignature) -> Result<PublicKey, Fault> 
     Ok(key)
 }
 
-/// Checks that `key` made this signature over `signed`.
+/// Verifies that `key` produced this signature over `signed`.
 pub(crate) fn check(
     signature: &ManifestSignature,
     key: &PublicKey,

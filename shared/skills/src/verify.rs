@@ -1,5 +1,5 @@
-//! Everything that is checked before a skill is accepted. Each check is one function; all of them
-//! run, so that a publisher sees every finding at once.
+//! All checks that run before a skill is accepted. Each check is one function, and all of them always run, so that
+//! a publisher sees every finding at once.
 
 mod compatibility;
 mod content;
@@ -29,12 +29,12 @@ pub struct Request<'a> {
     pub manifest: &'a SkillManifest,
 }
 
-/// Checks a manifest for this build of the control plane.
+/// Verifies a manifest for this build of the control plane.
 pub fn verify(request: &Request<'_>, trust: &Trust, now: Timestamp) -> VerificationReport {
     verify_on(&Runtime::this_build(), request, trust, now)
 }
 
-/// Checks a manifest for any control plane.
+/// Verifies a manifest for the given runtime.
 pub fn verify_on(
     runtime: &Runtime<'_>,
     request: &Request<'_>,
@@ -44,7 +44,7 @@ pub fn verify_on(
     report(&faults(runtime, request, trust, now))
 }
 
-/// Every finding, in the order of the checks.
+/// Returns all findings, in the order of the checks.
 pub fn faults(
     runtime: &Runtime<'_>,
     request: &Request<'_>,
@@ -74,7 +74,7 @@ pub fn faults(
     faults
 }
 
-/// Faults of the manifest itself, whoever requests it, signs it or is trusted.
+/// Returns the errors in the manifest itself, independent of the request, the signer and the trust document.
 pub fn of_manifest(manifest: &SkillManifest) -> Vec<Fault> {
     let mut faults = Vec::new();
     content::schema_version(manifest, &mut faults);
@@ -92,7 +92,7 @@ fn report(faults: &[Fault]) -> VerificationReport {
     let none_of = |codes: &[Code]| !faults.iter().any(|fault| codes.contains(&fault.code()));
     VerificationReport {
         verified: faults.is_empty(),
-        // Without a canonical form there are no bytes that the signature could cover.
+        // Without a canonical form, there are no bytes for the signature to cover.
         signature_verified: none_of(&[Code::SignatureMissing, Code::SignatureInvalid])
             && !faults
                 .iter()

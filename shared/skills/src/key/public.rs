@@ -1,9 +1,8 @@
-//! Public keys, and the signatures they verify.
+//! Public keys and signature verification.
 //!
-//! RSA signatures are RSASSA-PSS with SHA-256 for the message and for MGF1. The length of the salt
-//! is read from the signature, as `saltLength: auto` does elsewhere. Signers use the length of the
-//! digest (32 bytes), the longest that fits (the default of Node.js), or none. Each proves the same
-//! to a verifier who trusts the key.
+//! RSA signatures use RSASSA-PSS with SHA-256 for both the message and MGF1. The salt length is detected from the
+//! signature, like `saltLength: auto` in other libraries. Signers use the digest length (32 bytes), the maximum
+//! length (the Node.js default), or no salt. All three give the same guarantee to a verifier that trusts the key.
 
 use std::fmt;
 
@@ -30,7 +29,7 @@ pub enum Algorithm {
 impl Algorithm {
     pub const ALL: [Self; 2] = [Self::Ed25519, Self::RsaPssSha256];
 
-    /// The name in a manifest.
+    /// Returns the name used in manifests.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Ed25519 => "ed25519",
@@ -54,63 +53,62 @@ impl fmt::Display for Algorithm {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidPublicKey {
     #[error(
-        "a public key is the SPKI of an Ed25519 or RSA key in PEM or base64, or the 32 raw bytes \
+        "invalid public key: expected an Ed25519 or RSA key as SPKI in PEM or base64, or the 32 raw bytes \
          of an Ed25519 key in base64"
     )]
     Form,
-    #[error("this is a private key, and whoever can read it can sign: make another, and keep it")]
+    #[error(
+        "this is a private key, and anyone who can read it can sign with it: generate a new key and keep it secret"
+    )]
     Private,
     #[error(
-        "the PEM holds a `{0}`; write the key as SPKI, which begins with \
-         `-----BEGIN PUBLIC KEY-----`"
+        "the PEM document contains a `{0}`: export the key as SPKI, which starts with `-----BEGIN PUBLIC KEY-----`"
     )]
     Label(String),
-    #[error("keys of the algorithm {0} are not supported; use Ed25519 or RSA")]
+    #[error("unsupported key algorithm {0}: use Ed25519 or RSA")]
     Algorithm(ObjectIdentifier),
-    #[error("the parameters of the key's algorithm {0} are not those that its standard asks for")]
+    #[error("invalid or unsupported parameters for key algorithm {0}")]
     Parameters(ObjectIdentifier),
-    /// The key allows a signature that holds for any message.
-    #[error("the public key is a point of small order, which proves nothing; make another key")]
+    /// The key admits a signature that is valid for any message.
+    #[error("the public key is a small-order point and is insecure: generate a new key")]
     Weak,
-    #[error("the modulus of an RSA key has {RSA_BITS_MIN} to {RSA_BITS_MAX} bits, not {0}")]
+    #[error("the RSA modulus must have {RSA_BITS_MIN} to {RSA_BITS_MAX} bits, but has {0}")]
     RsaSize(usize),
-    #[error("the public exponent of an RSA key is odd and from 65537 to 4294967295")]
+    #[error("the RSA public exponent must be odd and between 65537 and 4294967295")]
     RsaExponent,
-    #[error("the modulus of the RSA key is even, so it is not a product of two primes")]
+    #[error("invalid RSA key: the modulus is even")]
     RsaModulus,
 }
 
-/// The reason why a signature does not hold.
+/// The reason why a signature is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BadSignature {
-    /// The length is not that of a signature by this key.
+    /// The signature has the wrong length for this key.
     Length {
         expected: usize,
     },
     Mismatch,
 }
 
-/// The smallest modulus. Smaller ones can be factored.
+/// The minimum modulus size. Smaller moduli can be factored.
 const RSA_BITS_MIN: usize = 2048;
 
-/// The largest modulus. The time to verify grows with the square of its length, and anyone may send
-/// a key.
+/// The maximum modulus size. Verification time grows quadratically with the size, and anyone can submit a key.
 const RSA_BITS_MAX: usize = 8192;
 
-/// The smallest exponent. Smaller ones make faults of padding exploitable that are harmless
-/// otherwise.
+/// The minimum exponent. Smaller exponents make otherwise harmless padding flaws exploitable.
 const RSA_EXPONENT_MIN: u32 = 65_537;
 
 const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 const RSA_ENCRYPTION: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
 const RSASSA_PSS: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.10");
 
-/// A usable key, whoever it belongs to. Keys are equal if their bytes are equal, however they were
-/// spelt.
+/// A valid public key, which is not necessarily trusted. Keys are equal if their bytes are equal, regardless of
+/// their text encoding.
 #[derive(Clone)]
 pub struct PublicKey {
     material: Material,
-    /// The 32 bytes of an Ed25519 key, the `RSAPublicKey` in DER of an RSA key.
+    /// The 32 bytes of an Ed25519 key, or the DER-encoded `RSAPublicKey` of an RSA key.
     bytes: Vec<u8>,
 }
 
@@ -144,8 +142,7 @@ impl PublicKey {
         }
     }
 
-    /// The bytes that identify the key. They do not depend on its spelling, and no two keys have
-    /// the same.
+    /// Returns the bytes that uniquely identify the key, regardless of its text encoding.
     pub fn bytes(&self) -> &[u8] {
         &self.bytes
     }
@@ -159,8 +156,7 @@ impl PublicKey {
             return Err(BadSignature::Length { expected });
         }
         let holds = match &self.material {
-            // The strict check accepts only one of the many encodings that satisfy the plain
-            // equation.
+            // Strict verification accepts only one of the many encodings that satisfy the basic equation.
             Material::Ed25519(key) => ed25519_dalek::Signature::from_slice(signature)
                 .is_ok_and(|signature| key.verify_strict(message, &signature).is_ok()),
             Material::Rsa(key) => {
@@ -177,7 +173,7 @@ impl PublicKey {
     }
 }
 
-/// Reads a key in any of the forms that a manifest or a trust document may hold.
+/// Parses a key in any format that a manifest or trust document may contain.
 pub fn public_key_from_text(text: &str) -> Result<PublicKey, InvalidPublicKey> {
     let bytes = bytes_of(text)?;
     if bytes.len() == ed25519_dalek::PUBLIC_KEY_LENGTH {
@@ -189,8 +185,8 @@ pub fn public_key_from_text(text: &str) -> Result<PublicKey, InvalidPublicKey> {
         .as_bytes()
         .ok_or(InvalidPublicKey::Form)?;
     let AlgorithmIdentifierRef { oid, parameters } = spki.algorithm;
-    // RFC 8410 §3, RFC 3279 §2.3.1, RFC 4055 §3.1. Parameters of RSASSA-PSS would restrict the key
-    // to a hash and a salt. They are not interpreted, and a key that has them is refused.
+    // RFC 8410 §3, RFC 3279 §2.3.1, RFC 4055 §3.1. RSASSA-PSS parameters would restrict the key to a specific hash
+    // and salt. They are not supported, so a key that has them is rejected.
     match (oid, parameters) {
         (ED25519, None) => ed25519(key),
         (RSA_ENCRYPTION, Some(AnyRef::NULL)) | (RSASSA_PSS, None) => rsa(key),
@@ -210,7 +206,7 @@ fn ed25519(bytes: &[u8]) -> Result<PublicKey, InvalidPublicKey> {
     })
 }
 
-/// Reads an `RSAPublicKey` of RFC 8017, appendix A.1.1.
+/// Parses an `RSAPublicKey` as defined in RFC 8017, appendix A.1.1.
 fn rsa(bytes: &[u8]) -> Result<PublicKey, InvalidPublicKey> {
     let (modulus, exponent) = AnyRef::from_der(bytes)
         .and_then(|key| {

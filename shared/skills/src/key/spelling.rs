@@ -1,15 +1,15 @@
-//! Decodes the text of a public key into its bytes.
+//! Decodes the text form of a public key into bytes.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::InvalidPublicKey;
 
-/// The longest text. The SPKI of an RSA key of 8,192 bits takes 1,500 characters in PEM.
+/// The maximum length of an encoded key. The SPKI of an 8,192-bit RSA key is 1,500 characters in PEM.
 const TEXT_BYTES_MAX: usize = 4096;
 
 const LABEL: &str = "PUBLIC KEY";
 
-/// The bytes in a PEM document or in base64, whatever they contain.
+/// Decodes a PEM document or a base64 string, without validating the content.
 pub(super) fn bytes_of(text: &str) -> Result<Vec<u8>, InvalidPublicKey> {
     if text.len() > TEXT_BYTES_MAX {
         return Err(InvalidPublicKey::Form);
@@ -22,7 +22,7 @@ pub(super) fn bytes_of(text: &str) -> Result<Vec<u8>, InvalidPublicKey> {
     STANDARD.decode(body).map_err(|_| InvalidPublicKey::Form)
 }
 
-/// The base64 of a PEM text with a single document, after `-----BEGIN `.
+/// Returns the base64 body of a single PEM document. `rest` is the text after `-----BEGIN `.
 fn pem_body(rest: &str) -> Result<String, InvalidPublicKey> {
     let (label, rest) = rest.split_once("-----").ok_or(InvalidPublicKey::Form)?;
     if label.contains("PRIVATE KEY") {

@@ -1,5 +1,5 @@
-//! Checks the drafts of playbooks, as far as that is possible before an intent uses them. A plan
-//! from a faulty draft is refused later, so here the fault is only a warning.
+//! Checks playbook drafts as far as possible before an intent uses them. Errors are only warnings here, because a
+//! plan compiled from an invalid draft is rejected later.
 
 use contracts::{
     manifest::{Playbook, SkillManifest},
@@ -27,7 +27,7 @@ pub(super) fn check(path: &str, manifest: &SkillManifest, playbook: &Value, revi
     let mut findings = Findings::default();
     let steps = draft::read(&draft, &mut findings);
     let mut found = findings.into_sorted();
-    // A place that a parameter fills is read once the parameter is known.
+    // A value that a parameter supplies can be checked only once the parameter is known.
     let is_filled = |path: &str| {
         let mut bound = bound.iter().map(|bound| bound.path.as_str());
         bound.any(|bound| is_within(path, bound) || is_within(bound, path))
@@ -54,7 +54,7 @@ pub(super) fn check(path: &str, manifest: &SkillManifest, playbook: &Value, revi
         }));
 }
 
-/// Checks that an action of the skill itself is in its manifest.
+/// Checks that a step that uses this skill refers to an action in its manifest.
 fn own_action(step: &DraftStep, manifest: &SkillManifest, found: &mut Vec<Finding>) {
     let Some(uses) = &step.uses else { return };
     let metadata = manifest.metadata.given();
@@ -65,16 +65,16 @@ fn own_action(step: &DraftStep, manifest: &SkillManifest, found: &mut Vec<Findin
     }
     let names = actions.into_iter().flat_map(Map::keys);
     let meant = nearest(uses.action.as_str(), names.map(String::as_str));
-    let meant = meant.map_or_else(String::new, |meant| format!("; did you mean `{meant}`?"));
+    let meant = meant.map_or_else(String::new, |meant| format!(": did you mean `{meant}`?"));
     let message = format!("this skill has no action `{}`{meant}", uses.action);
     found.push(finding(join(&step.path, "uses"), "UNKNOWN_ACTION", message));
 }
 
-/// Finds texts that look like templates and are none. They are sent as they stand.
+/// Finds strings that look like templates but are sent literally.
 fn templates(path: &str, value: &Value, found: &mut Vec<Finding>) {
     match value {
         Value::String(text) if text.contains("{{") => {
-            let message = "`{{` is sent as it stands; a text with values in it is written `{\"$text\": \"Dear {{/params/name}}\"}`";
+            let message = "`{{` is sent literally: to interpolate values, write `{\"$text\": \"Dear {{/params/name}}\"}`";
             found.push(finding(path.to_owned(), INVALID_VALUE, message.to_owned()));
         }
         Value::Object(members) if members.keys().any(|name| name.starts_with('$')) => {}
@@ -103,11 +103,11 @@ fn targets(bound: &Bound, params: &Value, steps: &[DraftStep], found: &mut Vec<F
             Place::Param(pointer)
                 if default.is_none() && at(params, pointer) == Described::Absent =>
             {
-                let message = format!("`params` describes nothing at `{pointer}`");
+                let message = format!("`params` defines no parameter at `{pointer}`");
                 add("PARAM_MISSING", message);
             }
             Place::Output { step, .. } if !steps.iter().any(|known| known.id == *step) => {
-                add("BINDING_UNKNOWN_STEP", format!("there is no step `{step}`"));
+                add("BINDING_UNKNOWN_STEP", format!("unknown step `{step}`"));
             }
             Place::Param(_) | Place::Item(_) | Place::Output { .. } => {}
         }

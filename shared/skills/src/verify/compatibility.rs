@@ -1,4 +1,4 @@
-//! Checks that the skill was made for this control plane.
+//! Checks that a skill is compatible with this control plane.
 
 use contracts::{
     canonical,
@@ -15,11 +15,11 @@ use crate::fault::Fault;
 pub struct Runtime<'a> {
     pub contracts_spec: Option<&'a str>,
     pub control_plane: Option<&'a str>,
-    /// The key and the version of each.
+    /// The key and version of each capability.
     pub capabilities: &'a [(&'a str, &'a str)],
-    /// The kinds of schemas that a manifest may have.
+    /// The kinds of schemas that a manifest may contain.
     pub schemas: Spelling,
-    /// The limit on all compiled patterns of a manifest.
+    /// The total size limit for a manifest's compiled patterns.
     pub patterns_bytes: usize,
     /// The encoding of the signed bytes.
     pub canonical: canonical::Version,
@@ -46,7 +46,7 @@ impl Runtime<'static> {
         }
     }
 
-    /// Decides as this build does for requests that were made under older rules.
+    /// Returns this build's runtime for requests made under the given rules version.
     pub const fn of_rules(rules: u32) -> Self {
         Self {
             schemas: Spelling::of_rules(rules),
@@ -169,16 +169,16 @@ fn version(text: Option<&str>) -> Option<Version> {
     Version::parse(text?).ok()
 }
 
-/// The minimum version of a range, if `found` is below it. A bound that is not a version is a
-/// finding of its own, and is ignored here.
+/// Returns the minimum version of a range if `found` is below it. An invalid bound is reported separately and
+/// ignored here.
 fn below(found: &Version, range: &VersionRange) -> Option<String> {
     let needed = range.min_version.given()?;
     let min = Version::parse(needed).ok()?;
-    // Compared by precedence, because builds of one version have the same features.
+    // Compare by precedence, because all builds of one version have the same features.
     found.cmp_precedence(&min).is_lt().then(|| needed.clone())
 }
 
-/// The maximum version of a range, if `found` is above it.
+/// Returns the maximum version of a range if `found` is above it.
 fn above(found: &Version, range: &VersionRange) -> Option<String> {
     let needed = range.max_version.given()?;
     let max = Version::parse(needed).ok()?;

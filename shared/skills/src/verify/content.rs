@@ -14,15 +14,16 @@ use crate::{
 
 const SCHEMA_VERSION: &str = "1.0.0";
 
-/// The longest text, which has room for a URL with a commit. These texts are compared and shown,
-/// never read.
+/// The maximum length of an identifying string, which is enough for a URL with a commit hash. These strings are
+/// compared and displayed but never parsed.
 const TEXT_CHARS_MAX: usize = 512;
 
-/// The most inputs of an action that policies see, and the longest name of one. Each verdict repeats them.
+/// The maximum number of an action's inputs that are visible to policies, and the maximum length of their names.
+/// Every verdict includes them.
 const VISIBLE_MAX: usize = 16;
 const NAME_BYTES_MAX: usize = 64;
 
-/// The shortest phrase. A shorter one occurs by chance in texts that mean something else.
+/// The minimum phrase length. A shorter phrase would match unrelated text by chance.
 const PHRASE_CHARS_MIN: usize = 3;
 
 pub(super) fn schema_version(manifest: &SkillManifest, faults: &mut Vec<Fault>) {
@@ -107,7 +108,7 @@ pub(super) fn artifact_digest(request: &Request<'_>, faults: &mut Vec<Fault>) {
     }
 }
 
-/// The kinds of schemas that a manifest may have, and the bytes that are left for their patterns.
+/// The kinds of schemas that a manifest may contain, and the remaining bytes for their patterns.
 struct Room {
     schemas: Spelling,
     bytes: usize,
@@ -159,7 +160,7 @@ fn action(path: &str, action: &ActionDefinition, room: &mut Room, faults: &mut V
         (
             "visible",
             action.visible.len() <= VISIBLE_MAX && action.visible.keys().all(is_name),
-            "up to 16 inputs, each under a name of letters, digits and `_`",
+            "at most 16 inputs, with names made of letters, digits and `_`",
         ),
         (
             "retry/maxAttempts",
@@ -251,7 +252,7 @@ fn json_pointer(path: String, pointer: &str, faults: &mut Vec<Fault>) {
     }
 }
 
-/// True for a JSON pointer as in RFC 6901, section 3.
+/// Returns true for a valid JSON pointer (RFC 6901, section 3).
 fn is_json_pointer(text: &str) -> bool {
     let escapes = || {
         text.split('~')

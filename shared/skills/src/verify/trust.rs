@@ -1,4 +1,4 @@
-//! Checks that the manifest is signed, and that its signer is trusted.
+//! Checks that the manifest is signed by a trusted signer.
 
 use contracts::{
     bundle::{Trust, TrustedKey, TrustedPublisher},
@@ -12,11 +12,11 @@ use crate::{
     signature,
 };
 
-/// The largest difference between the clocks of a publisher and of the control plane.
+/// The maximum clock skew between a publisher and the control plane.
 const CLOCK_SKEW_MS_MAX: u64 = 5 * 60 * 1000;
 
-/// Checks the signature over `signed`, the canonical bytes. A manifest that has none gets a finding
-/// elsewhere, and its signature is not compared with anything.
+/// Verifies the signature over `signed`, the canonical bytes. If the manifest has no canonical form, that is
+/// reported elsewhere and the signature is not verified.
 pub(super) fn signature(manifest: &SkillManifest, signed: Option<&[u8]>, faults: &mut Vec<Fault>) {
     let Some(given) = &manifest.signature else {
         faults.push(Fault::Unsigned);
@@ -27,8 +27,7 @@ pub(super) fn signature(manifest: &SkillManifest, signed: Option<&[u8]>, faults:
     faults.extend(checked.err());
 }
 
-/// Checks the instants that a signature states. The signature does not cover them, so they can only
-/// count against it.
+/// Checks the timestamps in a signature. The signature does not cover them, so they can only cause a rejection.
 pub(super) fn signed_instants(
     manifest: &SkillManifest,
     trust: &Trust,
@@ -64,7 +63,7 @@ pub(super) fn publisher(
         faults.push(Fault::Publisher(id.chars().take(200).collect()));
         return;
     };
-    // A signature without a usable key is a finding already, and gives no signer to look for.
+    // A signature without a valid key has already been reported, and has no signer to look up.
     if let Some(signature) = &manifest.signature
         && let Ok(signer) = signature::key_of(signature)
     {
@@ -87,8 +86,8 @@ fn publisher_of<'a>(manifest: &SkillManifest, trust: &'a Trust) -> Option<&'a Tr
     trust.publishers.iter().find(|known| known.id == *id)
 }
 
-/// Checks the signer's key. The clock of the control plane decides whether a key is retired,
-/// because a signature does not cover its own date.
+/// Checks the signer's key. The control plane's clock determines whether a key is retired, because a signature does
+/// not cover its own date.
 fn key(
     publisher: &TrustedPublisher,
     signature: &ManifestSignature,
@@ -127,8 +126,7 @@ fn key(
     }
 }
 
-/// Compares two keys by their bytes. The spelling of a key does not matter, and an unusable key
-/// matches no signer.
+/// Compares two keys by their bytes, regardless of their text encoding. An invalid key matches no signer.
 fn is_key(trusted: &TrustedKey, signer: &PublicKey) -> bool {
     key::public_key_from_text(&trusted.public_key).is_ok_and(|key| key == *signer)
 }
