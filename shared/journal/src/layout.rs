@@ -1,4 +1,4 @@
-//! The streams of the log, and the events that each holds.
+//! The streams of the log and the events that each contains.
 
 use contracts::{
     event::EventName,
@@ -8,29 +8,29 @@ use contracts::{
 };
 
 pub const TIMERS: &str = "CONTROL_PLANE_TIMERS";
-/// Sealed history of executions.
+/// The stream with the sealed history of executions.
 pub const ARCHIVE: &str = "CONTROL_PLANE_ARCHIVE";
 pub(crate) const OBJECTS: &str = "CONTROL_PLANE_OBJECTS";
-/// The common prefix of the names of all inboxes. In older logs it is the name of the only inbox.
+/// The common prefix of all inbox stream names. In older logs it is the name of the single shared inbox.
 pub const INBOX: &str = "CONTROL_PLANE_INBOX";
 pub(crate) const REFUSED: &str = "CONTROL_PLANE_REFUSED";
-/// The totals of budgets that earlier releases stored.
+/// The stream of budget totals that earlier releases stored.
 pub(crate) const SPENT: &str = "CONTROL_PLANE_SPENT";
 
-/// The stream of a workspace's inbox. Each workspace has its own, because the broker reveals the content of a
-/// stream to its publishers: through the sequence in an acknowledgement, and through the error for an unmet
-/// expectation.
+/// Returns the name of a workspace's inbox stream. Each workspace has its own, because the broker leaks information
+/// about a stream to its publishers through the sequences in acknowledgments and through errors for failed
+/// expectations.
 pub fn inbox(workspace: &WorkspaceId) -> String {
     format!("{INBOX}_{workspace}")
 }
 
-/// The number of streams that executions are spread over, a power of two from 1 to 64. It is fixed when the
-/// log is created. With more streams, fsyncs run in parallel and the leaders are spread over the servers.
+/// The number of streams that executions are partitioned across: a power of two from 1 to 64, fixed when the log is
+/// created. With more streams, fsyncs run in parallel and leaders are distributed across the servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StreamCount(u8);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0} is not a number of streams: use 1, 2, 4, 8, 16, 32 or 64")]
+#[error("invalid stream count {0}: use 1, 2, 4, 8, 16, 32 or 64")]
 pub struct InvalidStreamCount(u8);
 
 impl StreamCount {
@@ -48,7 +48,7 @@ impl StreamCount {
         self.0
     }
 
-    /// The streams of executions, then the catalogue.
+    /// Returns the execution streams, followed by the catalog.
     pub fn streams(self) -> Vec<StreamId> {
         (0..self.0)
             .map(StreamId::Log)
@@ -64,7 +64,7 @@ impl StreamCount {
         }
     }
 
-    /// The streams that may hold an event.
+    /// Returns the streams that may contain an event type.
     pub fn streams_of(self, event: EventName) -> Vec<StreamId> {
         if event.aggregate().in_catalogue() {
             vec![StreamId::Catalogue]
@@ -73,8 +73,8 @@ impl StreamCount {
         }
     }
 
-    /// The stream that holds a subject. Also works for events that this version does not know. `None` if the
-    /// subject does not belong to the log.
+    /// Returns the stream that contains a subject, including for unknown event types. Returns `None` if the subject
+    /// is not part of the log.
     pub fn stream_of_subject(self, subject: &str) -> Option<StreamId> {
         let mut tokens = subject.split('.').skip(2);
         let (kind, shard) = (tokens.next()?, tokens.next()?);
@@ -88,7 +88,7 @@ impl StreamCount {
         Some(StreamId::Log(self.index_of(shard)))
     }
 
-    /// A shard whose events are in the given stream of executions.
+    /// Returns a shard whose events are in the given execution stream.
     pub(crate) fn shard_in(self, stream: StreamId) -> Option<Shard> {
         let holds = |shard: &Shard| StreamId::Log(self.index_of(*shard)) == stream;
         Shard::all().find(holds)
@@ -98,7 +98,7 @@ impl StreamCount {
         shard.index() / (SHARDS / self.0)
     }
 
-    /// The subjects that a stream of the log accepts.
+    /// Returns the subjects that a log stream accepts.
     pub(crate) fn subjects(self, stream: StreamId) -> Vec<String> {
         let kinds = |catalogue| {
             AggregateKind::ALL
@@ -123,7 +123,7 @@ impl StreamCount {
     }
 }
 
-/// A filter for one kind of event in all aggregates.
+/// Returns a filter for one event type across all aggregates.
 pub fn event_filter(event: EventName) -> String {
     format!("{ROOT}.*.{}.*.*.*.{event}", event.aggregate().as_str())
 }

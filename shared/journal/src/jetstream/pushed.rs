@@ -1,5 +1,5 @@
-//! Reading the messages of a short-lived push consumer in order, without acknowledgements. The broker's flow
-//! control limits the speed. Any error ends the consumer, and the caller creates a new one after the last
+//! Reads messages in order from an ephemeral push consumer, without acknowledgments. The broker's flow control
+//! limits the rate. Any error terminates the consumer, and the caller creates a new one that resumes after the last
 //! sequence.
 
 use std::time::Duration;
@@ -21,19 +21,20 @@ use crate::stored::{DATA_REF, Kept};
 
 const HEARTBEAT: Duration = Duration::from_secs(4);
 
-/// The time after which the broker removes a consumer without a reader. It is short because a user without
-/// rights to durable consumers cannot remove its own either. A reader that returns creates a new consumer.
+/// The time after which the broker deletes a consumer that has no reader. It is short because a user without
+/// permissions on durable consumers cannot delete its own consumers either. A reader that reconnects creates a new
+/// one.
 const INACTIVE: Duration = Duration::from_secs(2);
 
 pub(super) struct Pushed {
     link: Link,
     reconnections: Reconnections,
     subscriber: Subscriber,
-    /// The last sequence received, as the consumer counts.
+    /// The last consumer sequence received.
     received: u64,
-    /// The sequence at which reading begins. It is never before the first live one.
+    /// The sequence at which reading starts. Never earlier than the first live sequence.
     pub begins_at: u64,
-    /// The number of messages still to come, as last reported.
+    /// The number of pending messages, as last reported.
     pub pending: u64,
 }
 
@@ -42,23 +43,23 @@ pub(super) enum Push {
     Control(Control),
 }
 
-/// A heartbeat, or the broker's question whether all messages so far have been read.
+/// A heartbeat or a flow control request.
 pub(super) struct Control(Message);
 
-/// The broker's answer to the creation of a consumer.
+/// The broker's response to creating a consumer.
 #[derive(Deserialize)]
 struct Made {
     delivered: Before,
     num_pending: u64,
 }
 
-/// The sequence before the first one to be delivered. It is never before the live range.
+/// The sequence preceding the first one to be delivered. Delivery never starts before the live range.
 #[derive(Deserialize)]
 struct Before {
     stream_seq: u64,
 }
 
-/// A message with the data from its reply subject.
+/// A message and the metadata from its reply subject.
 pub(super) struct Arrived {
     pub message: Message,
     pub delivered: Delivered,
@@ -67,7 +68,7 @@ pub(super) struct Arrived {
 }
 
 impl Arrived {
-    /// Returns true if the payload is stored separately and must be fetched.
+    /// Returns `true` if the payload is stored separately and must be fetched.
     pub fn is_apart(&self) -> bool {
         header(&self.message, DATA_REF).is_some()
     }
@@ -102,11 +103,11 @@ impl Pushed {
         })
     }
 
-    /// Waits for the next message. Safe to cancel.
+    /// Waits for the next message. Cancel-safe.
     pub async fn next(&mut self) -> Result<Push, CallError> {
         let message = tokio::select! {
             biased;
-            // Messages after a reconnection would have a gap before them.
+            // Messages received after a reconnection would follow a gap.
             () = self.reconnections.next() => return Err(CallError::Reconnected),
             message = timeout(HEARTBEAT * 3, self.subscriber.next()) => message,
         };
@@ -116,15 +117,15 @@ impl Pushed {
         }
     }
 
-    /// The next message, if it has already arrived.
+    /// Returns the next message if it has already arrived.
     pub fn try_next(&mut self) -> Option<Result<Push, CallError>> {
         // The end of the subscription is reported by `next`.
         let message = self.subscriber.next().now_or_never()??;
         Some(self.came(message))
     }
 
-    /// Reads up to and including a sequence. The stream must hold that sequence and be read without filters.
-    /// The time limit is needed because a consumer may exist and send nothing.
+    /// Reads up to and including a sequence. The stream must contain that sequence and be read without filters. A
+    /// timeout is needed because a consumer can exist yet send nothing.
     pub async fn up_to(&mut self, last: u64) -> Result<Vec<Kept>, CallError> {
         let mut all = Vec::new();
         let mut due = Instant::now() + READ_PATIENCE;
@@ -136,8 +137,7 @@ impl Pushed {
                 }
                 Push::Message(arrived) => {
                     let is_last = arrived.delivered.sequence >= last;
-                    // Converted at once, because a message in the client's format takes several times as much
-                    // memory.
+                    // Convert immediately, because the client's message format uses several times as much memory.
                     all.push(Kept::from(arrived));
                     due = Instant::now() + READ_PATIENCE;
                     if is_last {
@@ -153,7 +153,7 @@ impl Pushed {
             return Ok(Push::Control(Control(message)));
         }
         let arrived = Arrived::of(message)
-            .ok_or_else(|| CallError::Answer("a message without position".to_owned()))?;
+            .ok_or_else(|| CallError::Answer("a message has no delivery metadata".to_owned()))?;
         let Delivered {
             consumed, pending, ..
         } = arrived.delivered;
@@ -164,8 +164,8 @@ impl Pushed {
         Ok(Push::Message(arrived))
     }
 
-    /// Answers a control message, so that the broker continues to send. Call it after all earlier messages
-    /// were taken. Returns true if the broker has no more messages to send.
+    /// Responds to a control message so that the broker keeps sending. Call this after consuming all earlier
+    /// messages. Returns `true` if the broker has nothing more to send.
     pub async fn answer(&self, Control(message): Control) -> Result<bool, CallError> {
         if status(&message) != Some(100) {
             let text = message.description.clone().unwrap_or_default();
@@ -218,12 +218,12 @@ async fn create(
     link.api(&operation, &request).await
 }
 
-/// The consumer's name, derived from its delivery subject. So it is unique and shows the user.
+/// Derives a consumer name from its delivery subject, so that it is unique and identifies the user.
 fn name_of(inbox: &str) -> String {
     let name = inbox.strip_prefix("_INBOX").unwrap_or(inbox);
     name.trim_start_matches(['_', '.']).replace('.', "-")
 }
 
 fn lost_on_the_way() -> CallError {
-    CallError::Ended("messages were lost on the way".to_owned())
+    CallError::Ended("messages were lost in transit".to_owned())
 }

@@ -1,5 +1,5 @@
-//! Replies that the client's own request method cannot receive, because they have several messages or other
-//! subjects. All of them share one subscription. A subscription per answer would cost the broker as much as a
+//! Replies that the client's request method cannot receive, because they span several messages or use other
+//! subjects. They all share one subscription. A subscription per response would cost the broker as much as a
 //! message, and would make it recompute its routing for every client.
 
 use std::{
@@ -16,35 +16,34 @@ use tokio::{
 
 use super::call::CallError;
 
-/// The pattern after the reply subject in the last answer to a pipeline. Its tokens are: the number of events
-/// between two progress reports, the action if an event is missing, the number of the event, the mark of the
-/// last event, and the mark that makes the broker read these tokens. Answers to the other events do not match
-/// and are not received.
+/// The pattern that follows the reply subject in the final response to a pipeline. Its tokens are: the number of
+/// events between progress reports, the action on a missing event, the event number, the last-event marker, and the
+/// marker that makes the broker parse these tokens. Responses to other events do not match and are not received.
 pub(super) const LAST_ANSWERED: &str = ".*.*.*.2.$FI";
 
-/// The subscription opens with the first request.
+/// A shared reply subscription, opened on the first request.
 #[derive(Clone)]
 pub(super) struct Replies {
-    /// The pattern that follows the reserved reply subject in the subjects of the messages.
+    /// The pattern that follows the reserved reply subject in incoming subjects.
     tail: &'static str,
     inbox: Arc<OnceCell<Inbox>>,
 }
 
 struct Inbox {
-    /// The common beginning of all reply subjects. Its last token is unique among all clients.
+    /// The common prefix of all reply subjects. Its last token is unique across clients.
     prefix: String,
     receivers: Receivers,
     reading: AbortHandle,
 }
 
-/// The waiting receivers, by the number at the end of their reply subject.
+/// The waiting receivers, keyed by the number at the end of their reply subject.
 #[derive(Clone, Default)]
 struct Receivers(Arc<Mutex<Waiting>>);
 
 #[derive(Default)]
 struct Waiting {
     last: u64,
-    /// Unbounded, because an answer never holds more than was requested.
+    /// The channels are unbounded because a response never contains more than was requested.
     senders: HashMap<u64, mpsc::UnboundedSender<Message>>,
 }
 
@@ -56,7 +55,7 @@ impl Replies {
         }
     }
 
-    /// Reserves a reply subject for one answer.
+    /// Reserves a reply subject for one response.
     pub async fn expect(&self, client: &Client) -> Result<PendingReply, CallError> {
         let opening = async || Inbox::open(client, self.tail).await;
         let inbox = self.inbox.get_or_try_init(opening);
@@ -93,7 +92,7 @@ impl Inbox {
             while let Some(message) = answers.next().await {
                 waiting.deliver(message, number_at);
             }
-            // The client is gone, so no more answers will come.
+            // The client has shut down, so no more responses will arrive.
             waiting.lock().senders.clear();
         });
         Ok(Self {
@@ -116,7 +115,7 @@ impl Receivers {
         let token = rest.split('.').next().and_then(|it| it.parse::<u64>().ok());
         let waiting = self.lock();
         if let Some(sender) = token.and_then(|token| waiting.senders.get(&token)) {
-            // The receiver may be gone: it has its answer, or has given up.
+            // The receiver may have been dropped after finishing or giving up.
             let _ = sender.send(message);
         }
     }
@@ -126,7 +125,7 @@ impl Receivers {
     }
 }
 
-/// An answer, received message by message.
+/// A response that is received one message at a time.
 pub(super) struct PendingReply {
     pub subject: String,
     messages: mpsc::UnboundedReceiver<Message>,
@@ -135,7 +134,7 @@ pub(super) struct PendingReply {
 }
 
 impl PendingReply {
-    /// The next message of the answer, or `None` if the client is gone.
+    /// Returns the next message of the response, or `None` if the client has shut down.
     pub async fn next(&mut self) -> Option<Message> {
         self.messages.recv().await
     }

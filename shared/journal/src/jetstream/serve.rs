@@ -1,4 +1,4 @@
-//! Request and reply.
+//! Request-reply over NATS.
 
 use async_nats::{Client, Request as BrokerRequest, Subject, Subscriber, client::RequestErrorKind};
 use async_trait::async_trait;
@@ -16,15 +16,15 @@ use crate::{
     request::{HEADERS_MAX, Incoming, Reply, Request, RequestError, Requests, Respond},
 };
 
-/// The time that a request waits for a lost connection. Other processes take over the work of this process a
+/// How long a request waits for a lost connection to be restored. Other processes take over this process's work a
 /// few seconds later.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(5);
 
-/// The wait for the client's report that it has ended. It drops its pending requests a moment before the
-/// report.
+/// How long to wait for the client to report that it has shut down. It drops its pending requests slightly before
+/// reporting.
 const TOLD_WITHIN: Duration = Duration::from_secs(1);
 
-/// Sends a request once, because an unanswered request may have been executed.
+/// Sends a request without retrying, because a request that got no response may still have been executed.
 pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, RequestError> {
     let Request {
         subject,
@@ -33,9 +33,10 @@ pub(super) async fn request(link: &Link, request: Request) -> Result<Reply, Requ
         timeout,
         apart: _,
     } = request;
-    let unavailable = |error: String| Unavailable::new(format!("ask `{subject}`"), error);
-    let headers = wire(&headers).ok_or_else(|| unavailable("a header cannot be sent".into()))?;
-    // Without a connection, the client would buffer the request and send it long after the others have moved
+    let unavailable =
+        |error: String| Unavailable::new(format!("send a request to `{subject}`"), error);
+    let headers = wire(&headers).ok_or_else(|| unavailable("invalid message header".into()))?;
+    // While disconnected, the client would buffer the request and send it long after other processes have moved
     // on.
     if !link
         .is_connected_within(timeout.min(CONNECTED_WITHIN))
@@ -84,7 +85,7 @@ pub(super) async fn serve(
         .queue_subscribe(subject.to_owned(), queue.to_owned())
         .await
         .map_err(|error| Unavailable::new(format!("serve `{subject}`"), error))?;
-    // Ensures that requests sent after this returns reach the subscription.
+    // Flush so that requests sent after this function returns reach the subscription.
     let flushed = patiently(READ_PATIENCE, || link.flush()).await;
     flushed.map_err(|error| Unavailable::new(format!("serve `{subject}`"), error))?;
     Ok(Box::new(Served {
@@ -93,7 +94,7 @@ pub(super) async fn serve(
     }))
 }
 
-/// The allowed reply subjects: across accounts, or an inbox in this account.
+/// The allowed reply subject prefixes: cross-account replies, or an inbox in this account.
 const INBOXES: [&str; 2] = [ACROSS_ACCOUNTS, "_INBOX"];
 
 struct Served {
@@ -105,7 +106,7 @@ struct Served {
 impl Requests for Served {
     async fn drain(&mut self) {
         if let Err(error) = self.link.end(&mut self.subscriber).await {
-            tracing::debug!(%error, "the connection is lost, and what was on the way with it");
+            tracing::debug!(%error, "the connection was lost, along with any messages in transit");
         }
     }
 
@@ -141,15 +142,15 @@ impl Respond for Responder {
         let Some(to) = self.reply else {
             return Ok(());
         };
-        let failed = |error: String| Unavailable::new("answer a request", error);
-        // INVARIANT: the asker must not choose any subject for the answer, because the responder may publish
-        // to subjects that the asker may not. An answer sent below `controlPlane.` would be stored as an
-        // event.
+        let failed = |error: String| Unavailable::new("respond to a request", error);
+        // INVARIANT: the requester must not be able to choose an arbitrary reply subject, because the responder
+        // can publish to subjects that the requester cannot. A response sent under `controlPlane.` would be stored
+        // as an event.
         if !INBOXES.iter().any(|inbox| to.starts_with(inbox)) {
-            return Err(failed(format!("`{to}` is no inbox")));
+            return Err(failed(format!("the reply subject `{to}` is not an inbox")));
         }
         let headers =
-            wire(&reply.headers).ok_or_else(|| failed("a header cannot be sent".into()))?;
+            wire(&reply.headers).ok_or_else(|| failed("invalid message header".into()))?;
         self.client
             .publish_with_headers(to, headers, reply.payload)
             .await

@@ -1,4 +1,4 @@
-//! The servers of the broker: the data that each stores, and whether it can store more.
+//! The broker's servers: how much data each stores, and whether it can store more.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -11,31 +11,30 @@ use tokio::time::timeout;
 use super::{archiver::Archiver, call::CallError, link::Link, versions::keeps_all};
 use crate::{Unavailable, permissions::SERVERS_QUESTION};
 
-/// The time limit for answers. Every server answers separately. The cluster reports its size, so the full
-/// time passes only if a server is missing.
+/// The timeout for responses. Each server responds separately and the cluster reports its size, so the full timeout
+/// elapses only if a server is missing.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
-/// The state of a server, from its own answer. A server that the cluster's leader reports as offline has
-/// default values.
+/// The self-reported state of a server. A server that the cluster leader reports as offline has default values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Server {
-    /// False if the disk is full, `JetStream` is off, or the other servers cannot reach it.
+    /// `false` if the disk is full, `JetStream` is disabled, or the other servers cannot reach this one.
     pub stores: bool,
     pub bytes: u64,
     pub bytes_max: u64,
 }
 
-/// A server in more words, for an operator. Those of a missing server are empty.
+/// Server details for operators. They are empty for a missing server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Described {
     pub server: Server,
     pub version: String,
-    /// True if each message is fsynced before it is acknowledged.
+    /// Whether each message is fsynced before it is acknowledged.
     pub fsyncs: bool,
 }
 
 impl Described {
-    /// True if a power cut takes no acknowledged event from this server.
+    /// Returns `true` if acknowledged events on this server survive a power loss.
     pub fn keeps_all(&self) -> bool {
         self.fsyncs && keeps_all(&self.version)
     }
@@ -78,7 +77,7 @@ struct Config {
 struct Cluster {
     #[serde(default)]
     cluster_size: usize,
-    /// The other servers as the leader sees them.
+    /// The other servers, as seen by the leader.
     #[serde(default)]
     replicas: Option<Vec<Peer>>,
 }
@@ -91,16 +90,16 @@ struct Peer {
 }
 
 impl Archiver {
-    /// All servers by name. Empty if the broker's configuration is older and does not allow the request.
+    /// Returns all servers by name. Empty if an older broker configuration does not allow the query.
     pub async fn servers(&self) -> Result<BTreeMap<String, Server>, Unavailable> {
         let described = described(self.link()).await?.into_iter();
         Ok(described.map(|(name, it)| (name, it.server)).collect())
     }
 }
 
-/// Asks all servers, as a user who may do so.
+/// Queries all servers. The user must have permission to do so.
 pub(super) async fn described(link: &Link) -> Result<BTreeMap<String, Described>, Unavailable> {
-    let failed = |error: CallError| Unavailable::new("ask the broker's servers", error);
+    let failed = |error: CallError| Unavailable::new("query the broker's servers", error);
     let (inbox, mut answers) = link.inbox("").await.map_err(failed)?;
     let subject = SERVERS_QUESTION.to_owned();
     let sent = link.publish(subject, Some(inbox), HeaderMap::new(), Bytes::new());
@@ -132,7 +131,7 @@ pub(super) async fn described(link: &Link) -> Result<BTreeMap<String, Described>
             }
         }
     };
-    // Servers that have not answered by then are in the leader's list of missing ones.
+    // Servers that have not responded by then are in the leader's list of offline servers.
     let _ = timeout(ANSWERED_WITHIN, gathering).await;
     for name in missing {
         servers.entry(name).or_default();

@@ -1,4 +1,4 @@
-//! The streams and their settings. [`install`] creates them, and every service checks them at its start.
+//! The streams and their settings. [`install`] creates them, and every service verifies them at startup.
 //!
 //! * `streams`: the required settings of each stream
 
@@ -28,31 +28,30 @@ use crate::{
     permissions::ACCOUNT_QUESTION,
 };
 
-/// The time that streams have to become ready. A cluster first elects their leaders.
+/// The timeout for streams to become ready. A cluster must first elect their leaders.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The setting that allows the events of one decision to be sent as one pipeline, and the oldest broker that
+/// The stream setting that allows pipelining the events of one decision, and the oldest broker version that
 /// supports it.
 const PIPELINES: &str = "allow_batched";
 const OLDEST_WITH_PIPELINES: (u32, u32) = (2, 14);
 
-/// A key in the archive's metadata: the number of sequences in each archived window.
+/// The archive metadata key for the number of sequences in each window.
 const ARCHIVE_WINDOW: &str = "control-plane.archive-window";
 
-/// A stream setting with the wrong value.
 /// The options of `controlplane install`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstallOptions {
     pub streams: StreamCount,
-    /// The number of replicas of each stream: 1, or 3 on a cluster. If absent, an existing log keeps its
-    /// number and a new log gets 1.
+    /// The number of replicas per stream: 1, or 3 on a cluster. If absent, an existing log keeps its value and a
+    /// new log gets 1.
     pub replicas: Option<u8>,
-    /// True to publish stored events again as `events.<workspace>.…` for authorised subscribers. If absent,
-    /// an existing log keeps its setting, and in a new log it is off.
+    /// Whether to republish stored events as `events.<workspace>.…` for authorized subscribers. If absent, an
+    /// existing log keeps its setting and a new log has it disabled.
     pub republish: Option<bool>,
-    /// The workspaces that get an inbox: those with principals known to the broker.
+    /// The workspaces that get an inbox: those whose principals have a broker identity.
     pub inboxes: BTreeSet<WorkspaceId>,
-    /// The number of sequences in one archive window. Used only for a new log.
+    /// The number of sequences in an archive window. Applies only to a new log.
     pub archive_window: WindowSize,
 }
 
@@ -68,17 +67,17 @@ impl InstallOptions {
     }
 }
 
-/// The changes made by [`install`]. All other streams already had the right settings.
+/// The changes made by [`install`]. All other streams already had the correct settings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Installed {
     pub made: Vec<String>,
     pub changed: Vec<String>,
     pub removed: Vec<String>,
-    /// The number of replicas of each stream.
+    /// The number of replicas per stream.
     pub replicas: u64,
 }
 
-/// Creates the missing streams and checks the existing ones. No other code creates streams.
+/// Creates missing streams and verifies existing ones. No other code creates streams.
 pub async fn install(
     options: &ConnectOptions,
     install: InstallOptions,
@@ -136,7 +135,7 @@ pub async fn install(
             Some(_) => {}
         }
     }
-    // A log with wrong settings is not changed at all.
+    // Do not update any stream if some have incorrect settings.
     if differences.is_empty() {
         for (name, settings) in to_change {
             send(&link, "UPDATE", &name, settings).await?;
@@ -151,8 +150,8 @@ pub async fn install(
     }
 }
 
-/// Returns true if this connection uses the broker's default account. A user who may not ask is in that
-/// account too, because its permissions date from before there were other accounts.
+/// Returns `true` if this connection uses the broker's default account. A user that is not allowed to query its
+/// account is assumed to be in it, because such permissions predate separate accounts.
 async fn is_everybodys(link: &Link) -> bool {
     #[derive(Deserialize)]
     struct AccountReport {
@@ -171,8 +170,8 @@ async fn is_everybodys(link: &Link) -> bool {
     report.is_none_or(|report| report.data.account == EVERYBODYS)
 }
 
-/// Removes the inbox that all workspaces shared in older logs. Its subjects are removed first, so that no
-/// message can arrive between the check and the deletion. Returns true if the inbox existed.
+/// Deletes the legacy inbox that all workspaces shared. Its subjects are removed first, so that no message can
+/// arrive between the emptiness check and the deletion. Returns `true` if the inbox existed.
 async fn remove_shared_inbox(link: &Link) -> Result<bool, ConnectError> {
     let Some(Info { mut config, .. }) = info(link, INBOX).await? else {
         return Ok(false);
@@ -193,11 +192,11 @@ async fn remove_shared_inbox(link: &Link) -> Result<bool, ConnectError> {
 /// The properties of an existing log.
 pub(super) struct Log {
     pub window: WindowSize,
-    /// True if the events of one decision may be sent as one pipeline.
+    /// Whether the events of one decision may be sent as a pipeline.
     pub pipelines: bool,
-    /// False until [`install`] has upgraded a log of an earlier release.
+    /// `false` for a log from an earlier release until [`install`] has upgraded it.
     pub stores_budgets: bool,
-    /// The version of a server that may lose fsynced data in a power cut, if there is one.
+    /// The version of a server that may lose fsynced data on power loss, if there is one.
     pub forgetful: Option<String>,
 }
 
@@ -282,7 +281,7 @@ struct State {
     messages: u64,
 }
 
-/// The settings of a stream, or `None` if the stream does not exist.
+/// Returns the settings of a stream, or `None` if it does not exist.
 async fn find(link: &Link, name: &str) -> Result<Option<Map<String, Value>>, ConnectError> {
     Ok(info(link, name).await?.map(|info| info.config))
 }
@@ -312,7 +311,7 @@ async fn send(
     let sent = patiently(PATIENCE, async || {
         let sent = link.api::<IgnoredAny>(&operation, &settings).await;
         match sent {
-            // The broker reports this as an internal error, but a retry does not help.
+            // The broker reports this as an internal error, but retrying does not help.
             Err(error) if error.api_code() == Some(NO_ROOM) => Ok(Err(error)),
             Ok(_) => Ok(Ok(())),
             Err(error) => Err(error),
@@ -325,7 +324,7 @@ async fn send(
 pub(super) const NO_ROOM: u16 = 10047;
 
 fn failed(stream: &str, source: CallError) -> ConnectError {
-    /// "stream is offline": the stream has settings that this broker does not know.
+    /// "stream is offline": the stream has settings that this broker does not support.
     const OFFLINE: u16 = 10194;
     let (stream, code) = (stream.to_owned(), source.api_code());
     let source = source.into();

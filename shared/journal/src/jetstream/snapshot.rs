@@ -1,9 +1,9 @@
-//! Streams in files: the broker writes them out and reads them in, with the sequence of each message.
+//! Stream snapshots: the broker exports streams to files and restores them, preserving message sequences.
 //!
-//! The broker fixes the end of a snapshot when it is asked for one. Messages that are removed while it writes
-//! may be missing, wherever they stood. [`Stage`] says why the streams of a log fit together all the same.
+//! The end of a snapshot is fixed when it is requested. Any message that is deleted during the export may be
+//! missing from it. [`Stage`] explains why the streams of a log are still mutually consistent.
 //!
-//! * `restoring`: makes streams from snapshots
+//! * `restoring`: creates streams from snapshots
 
 mod restoring;
 
@@ -29,29 +29,32 @@ use super::{
 };
 use crate::layout::{ARCHIVE, INBOX, OBJECTS, REFUSED, SPENT, TIMERS};
 
-/// The oldest broker whose snapshots have a fixed end. Older ones copy their files while these change.
+/// The oldest broker version whose snapshots have a fixed end. Older versions copy their files while the files are
+/// changing.
 const OLDEST: (u32, u32) = (2, 15);
 
-/// The time limit for each answer and each piece of a snapshot. The broker itself gives up after 5 s without
-/// an answer.
+/// The timeout for each response and each chunk of a snapshot. The broker itself gives up after 5 s without a
+/// response.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(30);
 
-/// The most bytes that the broker sends ahead. Up to 64 streams are written out at once.
+/// The maximum number of unacknowledged bytes that the broker sends. Up to 64 streams are exported concurrently.
 const SENT_AHEAD: usize = 1024 * 1024;
 
-/// The common beginning of the names of all streams.
+/// The common prefix of all stream names.
 const OURS: &str = "CONTROL_PLANE";
 
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
-    #[error("this is nats-server {found}, and backups need 2.15 or newer: replace it first")]
+    #[error(
+        "the broker is nats-server {found}, but backups require 2.15 or newer: upgrade it first"
+    )]
     TooOld { found: String },
     #[error(
-        "the broker has no room to {doing}: use a disk with more room, or raise `max_file_store` in the broker's \
-         `jetstream` block"
+        "the broker does not have enough storage to {doing}: use a larger disk, or raise `max_file_store` \
+         in the broker's `jetstream` block"
     )]
     NoRoom { doing: String },
-    #[error("the broker does not {doing}")]
+    #[error("the broker failed to {doing}")]
     Broker {
         doing: String,
         #[source]
@@ -61,17 +64,16 @@ pub enum SnapshotError {
     File(#[from] io::Error),
 }
 
-/// The place of a stream in the order in which streams are written out while they are in use.
+/// A stream's position in the export order of an online backup.
 ///
-/// A service stores what follows from a message before it removes the message. So messages that wait come before
-/// the places where their consequences are: inboxes, then refusals and timers, then the log. An event is archived before it is
-/// purged, so the archive comes after the log. An event names the catalogue and the large payloads that it rests
-/// on, so those come last. The totals of limits are stored before the verdicts that they count, so they come
-/// after the log too.
+/// A service stores the effects of a message before deleting it, so queues are exported before the streams that
+/// record their effects: inboxes, then rejections and timers, then the log. An event is archived before it is
+/// purged, so the archive follows the log. Events refer to the catalog and to large payloads, so those come last.
+/// Budget totals are stored before the verdicts that they count, so they also follow the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     Inboxes,
-    /// Refused messages, and timers.
+    /// Rejected messages and timers.
     Waiting,
     Log,
     Archive,
@@ -92,24 +94,24 @@ impl Stage {
     }
 }
 
-/// A stream that was written out, with what the snapshot itself does not say.
+/// The metadata of an exported stream that the snapshot data does not contain.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Snapshot {
     pub stream: String,
     config: Value,
     state: Value,
-    /// The first live sequence after the stream was written out. Earlier messages may be missing in between.
+    /// The first live sequence after the export finished. Earlier messages may have gaps.
     live_from: u64,
     consumers: Vec<Consumer>,
 }
 
-/// A durable consumer, as it stood before any stream was written out.
+/// The state of a durable consumer before any stream was exported.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Consumer {
     name: String,
     config: Value,
-    /// Everything up to this sequence was acknowledged.
+    /// The sequence up to which everything was acknowledged.
     acknowledged: u64,
 }
 
@@ -120,13 +122,13 @@ struct State {
 }
 
 impl Snapshot {
-    /// The number of messages.
+    /// Returns the number of messages.
     pub fn messages(&self) -> u64 {
         let messages = self.state.get("messages").and_then(Value::as_u64);
         messages.unwrap_or_default()
     }
 
-    /// The same stream with another number of copies.
+    /// Returns the same snapshot with a different replica count.
     #[must_use]
     pub fn with_replicas(mut self, replicas: u8) -> Self {
         if let Value::Object(config) = &mut self.config {
@@ -135,14 +137,14 @@ impl Snapshot {
         self
     }
 
-    /// Returns false for a name that no stream of a control plane has.
+    /// Returns `true` if the stream name is valid for a control plane stream.
     pub fn is_ours(&self) -> bool {
         let is_usual = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
         self.stream.starts_with(OURS) && self.stream.chars().all(is_usual)
     }
 }
 
-/// Writes out streams, and reads them in.
+/// Exports and restores streams.
 pub struct Keeper {
     link: Link,
 }
@@ -153,7 +155,7 @@ impl Keeper {
         Ok(Self { link })
     }
 
-    /// Returns the version of the broker, or an error if it is too old.
+    /// Returns the broker version, or an error if it is too old.
     pub fn version(&self) -> Result<String, SnapshotError> {
         let found = self.link.client.server_info().version;
         if is_new_enough(&found, OLDEST) {
@@ -163,7 +165,7 @@ impl Keeper {
         }
     }
 
-    /// The names of all streams of the control plane, by [`Stage`].
+    /// Lists the names of all control plane streams, ordered by [`Stage`].
     pub async fn streams(&self) -> Result<Vec<String>, SnapshotError> {
         #[derive(Deserialize)]
         struct Page {
@@ -186,14 +188,14 @@ impl Keeper {
         Ok(names)
     }
 
-    /// The durable consumers of a stream. Ask before any stream is written out: what was acknowledged by then
-    /// has its consequences in the snapshots.
+    /// Lists the durable consumers of a stream. Call this before exporting any stream, so that the snapshots
+    /// include the effects of everything that was acknowledged.
     pub async fn consumers(&self, stream: &str) -> Result<Vec<Consumer>, SnapshotError> {
         #[derive(Deserialize)]
         struct Page {
             total: usize,
             consumers: Option<Vec<Info>>,
-            /// Consumers whose leaders did not answer.
+            /// Consumers whose leaders did not respond.
             missing: Option<Vec<String>>,
         }
         #[derive(Deserialize)]
@@ -214,12 +216,12 @@ impl Keeper {
                 let page: Page = self.link.api(&operation, &request).await?;
                 match page.missing.as_deref() {
                     None | Some([]) => Ok(page),
-                    // The consumer has no leader at the moment.
+                    // The consumer currently has no leader.
                     Some(_) => Err(CallError::NoResponders),
                 }
             });
             let page = asked.await;
-            let page = page.map_err(|error| failed(&format!("answer `{operation}`"), error))?;
+            let page = page.map_err(|error| failed(&format!("handle `{operation}`"), error))?;
             let found = page.consumers.unwrap_or_default();
             seen += found.len();
             let is_last = found.is_empty() || seen >= page.total;
@@ -237,7 +239,7 @@ impl Keeper {
         }
     }
 
-    /// Writes a stream out, without its consumers.
+    /// Exports a stream without its consumers.
     pub async fn take(
         &self,
         stream: &str,
@@ -249,7 +251,7 @@ impl Keeper {
             config: Value,
             state: Value,
         }
-        let failed = |error: CallError| failed(&format!("write out `{stream}`"), error);
+        let failed = |error: CallError| failed(&format!("back up `{stream}`"), error);
         let mut reconnections = self.link.reconnections();
         let (inbox, mut pieces) = self.link.inbox("").await.map_err(failed)?;
         let request = json!({
@@ -259,7 +261,7 @@ impl Keeper {
         });
         let subject = format!("$JS.API.STREAM.SNAPSHOT.{stream}");
         let request = request.to_string().into();
-        // A repeated request would send a second snapshot to the same subject.
+        // Do not retry, because a second request would send a second snapshot to the same subject.
         let begun = self.link.call_within(ANSWERED_WITHIN, &subject, request);
         let begun = parse_answer(&begun.await.map_err(failed)?.payload);
         let Begun { config, state } = begun.map_err(failed)?;
@@ -307,7 +309,7 @@ impl Keeper {
         self.link.close().await;
     }
 
-    /// Asks something that changes nothing, or may be repeated.
+    /// Sends a read-only or idempotent API request, with retries.
     async fn ask<T: DeserializeOwned>(
         &self,
         operation: &str,
@@ -315,7 +317,7 @@ impl Keeper {
     ) -> Result<T, SnapshotError> {
         let answer = self.link.api_patiently(operation, request, READ_PATIENCE);
         let answer = answer.await;
-        answer.map_err(|error| failed(&format!("answer `{operation}`"), error))
+        answer.map_err(|error| failed(&format!("handle `{operation}`"), error))
     }
 }
 

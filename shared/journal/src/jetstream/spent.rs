@@ -1,4 +1,4 @@
-//! Reads the totals of budgets that earlier releases stored: one message for each.
+//! Reads the budget totals that earlier releases stored, one message per total.
 
 use contracts::{canonical::Digest, ids::WorkspaceId};
 
@@ -9,7 +9,7 @@ use crate::{
     stored::Kept,
 };
 
-/// The number of totals in one request. The broker answers no more subjects at once.
+/// The number of totals per request. The broker limits the number of subjects in one response.
 const TOTALS_AT_ONCE: usize = 512;
 
 impl JetStreamJournal {
@@ -22,7 +22,9 @@ impl JetStreamJournal {
         for ids in ids.chunks(TOTALS_AT_ONCE) {
             let subjects: Vec<_> = ids.iter().map(|id| spent::subject(workspace, id)).collect();
             let Batch::Messages { messages, .. } = self.newest(SPENT, &subjects).await? else {
-                return Err(CallError::Answer("there are too many totals".to_owned()));
+                return Err(CallError::Answer(
+                    "too many budget totals for one response".to_owned(),
+                ));
             };
             totals.extend(messages.into_iter().filter_map(|Kept { raw, .. }| {
                 Some((raw.subject.rsplit('.').next()?.parse().ok()?, raw.payload))

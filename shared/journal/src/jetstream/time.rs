@@ -1,4 +1,4 @@
-//! The broker's clock. Scheduled messages fire by this clock, not by that of this machine.
+//! The broker's clock. Scheduled messages fire according to it, not the local clock.
 
 use std::{
     sync::{Mutex, PoisonError},
@@ -13,30 +13,30 @@ use tokio::time::{Duration, Instant};
 use super::{call::CallError, link::Link};
 use crate::layout::TIMERS;
 
-/// The time for which the last answer is used. Until then the monotonic clock of this machine hardly drifts
-/// from the broker's clock, and the clock of a new leader is noticed soon.
+/// How long a clock reading is cached. Short enough that the local monotonic clock barely drifts from the broker's,
+/// and that a new leader's clock is picked up quickly.
 const BELIEVED_FOR: Duration = Duration::from_mins(1);
 
-/// The largest difference between this machine's two clocks. The monotonic clock stops while the machine is
-/// suspended, and the system clock does not. If they differ by more, the broker is asked again.
+/// The maximum divergence between the local monotonic and system clocks. The monotonic clock stops while the
+/// machine is suspended, but the system clock does not. If they diverge by more, the broker is queried again.
 const APART_MAX: Duration = Duration::from_secs(1);
 
-/// The time limit for the request.
+/// The request timeout.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// The last time reported by the broker.
+/// The most recent time reported by the broker.
 #[derive(Default)]
 pub(super) struct BrokerTime(Mutex<Option<ClockReading>>);
 
 #[derive(Clone, Copy)]
 struct ClockReading {
     time: Timestamp,
-    /// The instant of the request, by both clocks of this machine.
+    /// The time of the request on both local clocks.
     asked: (Instant, SystemTime),
 }
 
 impl ClockReading {
-    /// The current time, calculated from the last answer. `None` if that answer is no longer reliable.
+    /// Extrapolates the current time from this reading. Returns `None` if the reading is no longer reliable.
     fn now(self) -> Option<Timestamp> {
         let (steady, clock) = self.asked;
         let passed = steady.elapsed();
@@ -49,7 +49,7 @@ impl ClockReading {
 }
 
 impl BrokerTime {
-    /// The current time of the leader of the timers, accurate to one round trip.
+    /// Returns the current time on the timer stream's leader, accurate to one round trip.
     pub async fn now(&self, link: &Link) -> Result<Timestamp, CallError> {
         #[derive(Deserialize)]
         struct Info {
@@ -61,7 +61,7 @@ impl BrokerTime {
         }
         #[expect(
             clippy::disallowed_methods,
-            reason = "it only shows whether the machine was suspended"
+            reason = "used only to detect that the machine was suspended"
         )]
         let asked = (Instant::now(), SystemTime::now());
         let operation = format!("STREAM.INFO.{TIMERS}");

@@ -1,4 +1,4 @@
-//! Turns as plain messages that are not stored in any stream.
+//! Turn announcements, sent as plain messages that no stream stores.
 
 use async_nats::Subscriber;
 use async_trait::async_trait;
@@ -15,16 +15,17 @@ use crate::{
 
 pub(super) async fn tell(link: &Link, turn: &Turn) -> Result<(), Unavailable> {
     let told = link.send(turn.subject(), None, turn.payload()).await;
-    told.map_err(|error| Unavailable::new("tell of a turn", error))
+    told.map_err(|error| Unavailable::new("announce a turn", error))
 }
 
 pub(super) async fn listen(link: &Link) -> Result<Box<dyn Turns>, Unavailable> {
     let subject = format!("{TURNS_ROOT}.>");
     let subscriber = link.client.subscribe(subject).await;
-    let subscriber = subscriber.map_err(|error| Unavailable::new("hear of turns", error))?;
-    // The subscription is only queued so far, and would miss a turn that is announced right after this call.
+    let subscriber =
+        subscriber.map_err(|error| Unavailable::new("subscribe to turn announcements", error))?;
+    // The subscription is only queued at this point, and would miss a turn announced right after this call.
     let flushed = patiently(READ_PATIENCE, || link.flush()).await;
-    flushed.map_err(|error| Unavailable::new("hear of turns", error))?;
+    flushed.map_err(|error| Unavailable::new("subscribe to turn announcements", error))?;
     Ok(Box::new(TurnListener(subscriber)))
 }
 
@@ -38,7 +39,7 @@ impl Turns for TurnListener {
                 return turn;
             }
         }
-        // The client has ended, so no more turns will come.
+        // The client has shut down, so no more turns will arrive.
         std::future::pending().await
     }
 }

@@ -1,35 +1,35 @@
-//! Two properties that depend on the broker's version: whether it checks the guards in an atomic batch, and
-//! whether every acknowledged message survives a power cut.
+//! Version-dependent broker guarantees: whether optimistic concurrency checks are enforced in atomic batches, and
+//! whether every acknowledged message survives a power loss.
 
 use async_nats::ServerInfo;
 
 type Version = (u32, u32, u32);
 
-/// The first version that keeps every acknowledged message if it is configured to fsync each. Older versions
-/// rewrite a block without an fsync when they remove messages from it.
+/// The first version that retains every acknowledged message when configured to fsync each one. Older versions
+/// rewrite a block without an fsync when they delete messages from it.
 const KEEPS_ALL: Version = (2, 15, 0);
 
-/// The first versions, in two release lines, that compare the guard of a batched message with the stored
-/// messages. Older ones compare it with the guard of another message in the batch.
+/// The first versions, in two release lines, that evaluate a batched message's concurrency check against the stored
+/// messages. Older versions compare it with the check of another message in the batch.
 const CHECKS_BATCHES: [Version; 2] = [(2, 12, 14), (2, 14, 4)];
 
-/// The API level that [`KEEPS_ALL`] announces. No older version has it.
+/// The API level that [`KEEPS_ALL`] reports. No older version has it.
 const LEVEL: &str = "5";
 
 /// The batches that a broker can safely receive.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Batches {
-    /// No batch at all: a version could be written twice.
+    /// No batches, because a version could be written twice.
     None,
     Any,
-    /// Batches that a server below this level refuses.
+    /// Batches that require this API level, which older servers reject.
     FromLevel(&'static str),
 }
 
 impl Batches {
-    /// A single server keeps its version while the connection lasts. In a cluster, any server may lead the
-    /// stream now or a moment later, so each batch names the API level that it needs. Servers from 2.14 on
-    /// check that level, and older ones cannot open a stream that takes pipelines.
+    /// Determines which batches are safe. A single server's version cannot change during a connection. In a
+    /// cluster, any server may become the stream leader at any time, so each batch specifies the API level that it
+    /// requires. Servers from 2.14 enforce that level, and older ones cannot open a stream that accepts pipelines.
     pub fn of(server: &ServerInfo, takes_pipelines: bool) -> Self {
         let is_alone = server.cluster.is_none() && server.jetstream;
         match (is_alone, takes_pipelines) {
@@ -40,7 +40,8 @@ impl Batches {
     }
 }
 
-/// Returns true if no acknowledged message is lost in a power cut, on a broker that fsyncs each append.
+/// Returns `true` if acknowledged messages survive a power loss on this version, provided that each append is
+/// fsynced.
 pub(super) fn keeps_all(version: &str) -> bool {
     parsed(version).is_some_and(|version| version >= KEEPS_ALL)
 }
@@ -56,7 +57,7 @@ fn checks_batches(version: &str) -> bool {
     })
 }
 
-/// Reads versions such as `2.15.1` and `2.15.0-RC.1`.
+/// Parses versions such as `2.15.1` and `2.15.0-RC.1`.
 fn parsed(version: &str) -> Option<Version> {
     let mut numbers = version.split(['.', '-']).map(str::parse);
     let mut next = || numbers.next()?.ok();
@@ -92,7 +93,7 @@ mod tests {
         for version in ["2.14.0", "2.15.1"] {
             let batches = on(version, true, true);
             assert_eq!(batches, Batches::FromLevel(LEVEL), "{version}");
-            // An older server may lead the stream, and it would ignore the level.
+            // An older server could lead the stream and would ignore the level.
             assert_eq!(on(version, true, false), Batches::None, "{version}");
         }
     }

@@ -1,5 +1,5 @@
-//! Looking at a broker as one of its users: its version, clock and servers, and what the user may do. Nothing
-//! is changed.
+//! Read-only inspection of a broker as one of its users: its version, clock and servers, and the user's
+//! permissions.
 
 use std::collections::BTreeMap;
 
@@ -20,12 +20,12 @@ use crate::{
     permissions::{ACCOUNT_QUESTION, Permissions},
 };
 
-/// A connection that only looks.
+/// A connection for read-only inspection.
 pub struct Visit {
     link: Link,
 }
 
-/// The account and the permissions of a user, in the broker's words.
+/// A user's account and permissions, as reported by the broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rights {
     pub account: String,
@@ -39,17 +39,17 @@ impl Visit {
         })
     }
 
-    /// The version of the server that holds this connection.
+    /// Returns the version of the connected server.
     pub fn version(&self) -> String {
         self.link.client.server_info().version
     }
 
-    /// True if the broker asks for a password.
+    /// Returns `true` if the broker requires authentication.
     pub fn has_users(&self) -> bool {
         self.link.client.server_info().auth_required
     }
 
-    /// The broker's clock, accurate to one round trip.
+    /// Returns the broker's current time, accurate to one round trip.
     pub async fn now(&self) -> Result<Timestamp, Unavailable> {
         #[derive(Deserialize)]
         struct Info {
@@ -61,11 +61,12 @@ impl Visit {
             .api_patiently::<Info>(&operation, &Value::Null, READ_PATIENCE);
         match info.await {
             Ok(Info { ts }) => Ok(ts),
-            Err(error) => Err(Unavailable::new("ask the broker for its time", error)),
+            Err(error) => Err(Unavailable::new("query the broker's time", error)),
         }
     }
 
-    /// The rights of this user. `None` if an older configuration of the broker does not let it ask.
+    /// Returns this user's account and permissions, or `None` if an older broker configuration does not allow the
+    /// query.
     pub async fn rights(&self) -> Result<Option<Rights>, Unavailable> {
         let report = self.link.call(ACCOUNT_QUESTION, None, Bytes::new()).await;
         let report = match report {
@@ -77,7 +78,7 @@ impl Visit {
             account,
             permissions,
         } = report
-            .map_err(|error| Unavailable::new("ask what a user may do", error))?
+            .map_err(|error| Unavailable::new("query the user's permissions", error))?
             .data;
         let everything = || Subjects {
             allow: vec![">".to_owned()],
@@ -100,7 +101,7 @@ impl Visit {
         }))
     }
 
-    /// All servers by name. Empty if this user may not ask.
+    /// Returns all servers by name. Empty if this user may not query them.
     pub async fn servers(&self) -> Result<BTreeMap<String, Described>, Unavailable> {
         described(&self.link).await
     }

@@ -17,32 +17,32 @@ use crate::{
     spent::SPENT_ROOT,
 };
 
-/// A metadata key for the number of streams. It allows a clear error if a service starts with another number.
+/// The metadata key for the stream count. It enables a clear error if a service starts with a different count.
 const STREAM_COUNT: &str = "control-plane.streams";
 
 const SUBJECTS: &str = "subjects";
 const MAX_PER_SUBJECT: &str = "max_msgs_per_subject";
 const REFUSE_MORE_PER_SUBJECT: &str = "discard_new_per_subject";
 
-/// A metadata key of log streams whose events are republished. Only [`super::install`] writes it, together
-/// with the setting. If the two disagree, the setting was changed by other means.
+/// The metadata key that marks log streams whose events are republished. Only [`super::install`] writes it,
+/// together with the setting. If the two disagree, the setting was changed externally.
 const REPUBLISHED: &str = "control-plane.republish";
 
 pub(super) struct Stream {
     pub name: String,
     pub settings: Map<String, Value>,
-    /// Values that an older log may have for some settings. Services accept them, and [`super::install`]
+    /// Legacy values that an older log may have for some settings. Services accept them, and [`super::install`]
     /// updates them.
     older: Map<String, Value>,
-    /// The subjects of a log that was created before budgets were part of it. Readers accept them, and
-    /// [`super::install`] adds the missing ones.
+    /// The subjects of a log created before budgets were stored in it. Readers accept them, and [`super::install`]
+    /// adds the missing ones.
     older_subjects: Option<Value>,
-    /// True if the stream holds events.
+    /// Whether the stream contains events.
     pub is_of_log: bool,
 }
 
 pub(super) fn all_streams(count: StreamCount) -> Vec<Stream> {
-    // The catalogue comes first. Every log has it, and its metadata names the number of the other streams.
+    // The catalog comes first, because every log has it and its metadata specifies the number of other streams.
     let mut ids = count.streams();
     ids.rotate_right(1);
     ids.into_iter()
@@ -58,7 +58,7 @@ pub(super) fn all_streams(count: StreamCount) -> Vec<Stream> {
 }
 
 impl Stream {
-    /// Creates a stream with the settings common to all, including those that must be off.
+    /// Creates a stream definition with the common settings, including those that must be disabled.
     fn named(name: String, count: StreamCount, subjects: &[String]) -> Self {
         let settings = json!({
             "name": name,
@@ -82,7 +82,7 @@ impl Stream {
             "allow_msg_counter": false,
             "allow_msg_schedules": false,
             "deny_delete": false,
-            // This setting could never be turned off again, and archiving needs to purge.
+            // This setting cannot be disabled once enabled, and archiving needs to purge.
             "deny_purge": false,
             "compression": "none",
             "metadata": { STREAM_COUNT: count.get().to_string() },
@@ -93,7 +93,7 @@ impl Stream {
             "persist_mode": null,
         });
         let Value::Object(settings) = settings else {
-            unreachable!("a JSON object was written above")
+            unreachable!("the value above is a JSON object")
         };
         Self {
             name,
@@ -108,7 +108,7 @@ impl Stream {
         self.settings.insert(setting.to_owned(), value);
     }
 
-    /// Declares the value that an older log may have for a setting.
+    /// Declares the legacy value that an older log may have for a setting.
     fn was(&mut self, setting: &str, value: Value) {
         self.older.insert(setting.to_owned(), value);
     }
@@ -119,7 +119,7 @@ impl Stream {
         }
     }
 
-    /// The settings found in a stream, with outdated values replaced by the current ones.
+    /// Returns a stream's existing settings with legacy values replaced by the current ones.
     pub fn renewed(&self, found: &Map<String, Value>) -> Map<String, Value> {
         let mut settings = found.clone();
         let subjects = self.lacks_budgets(found).then(|| SUBJECTS.to_owned());
@@ -158,11 +158,10 @@ impl Stream {
         let lacks_budgets = self.lacks_budgets(found);
         let settings = settings
             .filter(|(name, _)| *name != "metadata" && !(lacks_budgets && *name == SUBJECTS));
-        // The old values are accepted only all together, because a mixture of old and new ones may lose
-        // events.
+        // Accept the legacy values only as a complete set, because mixing old and new values may lose events.
         let is_as = |(name, older): (&String, &Value)| same(older, found.get(name));
         let is_older = !self.older.is_empty() && self.older.iter().all(is_as);
-        // The installer chose whether republishing is on, and recorded it in the metadata.
+        // Republishing is chosen at install time and recorded in the metadata.
         let republish = republish(self.is_of_log && is_republished(found));
         Ok(settings
             .filter_map(|(name, wanted)| {
@@ -184,7 +183,7 @@ impl Stream {
     }
 }
 
-/// Returns true if the events of a stream are meant to be republished.
+/// Returns `true` if the stream's metadata records that republishing is enabled.
 pub(super) fn is_republished(found: &Map<String, Value>) -> bool {
     let metadata = found.get("metadata");
     metadata.and_then(|metadata| metadata.get(REPUBLISHED)) == Some(&json!("on"))
@@ -198,7 +197,7 @@ fn republish(on: bool) -> Value {
     }
 }
 
-/// Turns republishing on or off, in the settings and in their metadata.
+/// Enables or disables republishing in both the settings and the metadata.
 pub(super) fn republishing(mut settings: Map<String, Value>, on: bool) -> Map<String, Value> {
     settings.insert("republish".to_owned(), republish(on));
     if let Some(Value::Object(metadata)) = settings.get_mut("metadata") {
@@ -211,7 +210,7 @@ pub(super) fn republishing(mut settings: Map<String, Value>, on: bool) -> Map<St
     settings
 }
 
-/// Compares two values. The broker omits settings that are off.
+/// Compares two setting values. The broker omits settings that are disabled.
 fn same(wanted: &Value, found: Option<&Value>) -> bool {
     let off = Value::Null;
     let found = found.unwrap_or(&off);
@@ -236,10 +235,10 @@ fn log_stream(count: StreamCount, id: StreamId) -> Stream {
     stream.is_of_log = true;
     match id {
         StreamId::Catalogue => stream.set(REFUSE_MORE_PER_SUBJECT, json!(true)),
-        // A limit of one message per subject would slow down every purge. For each filtered consumer the
-        // broker would walk over all live subjects to count the pending messages, which takes eight times as
-        // long and blocks appends. The guards do not need this limit. If the broker cannot read its data, the
-        // guards miss duplicate versions, and the limit would catch only some of them.
+        // A limit of one message per subject would slow down every purge. For each filtered consumer, the broker
+        // would scan all live subjects to count pending messages, which takes eight times as long and blocks
+        // appends. Optimistic concurrency checks do not need this limit. If the broker cannot read its data, the
+        // checks miss duplicate versions, but the limit would catch only some of those.
         StreamId::Log(_) => {
             let mut older = count.subjects(id);
             older.retain(|it| it.split('.').nth(2) != Some(AggregateKind::Budget.as_str()));
@@ -254,11 +253,11 @@ fn log_stream(count: StreamCount, id: StreamId) -> Stream {
     stream
 }
 
-/// The stream of the archive. Each part and each seal is written once and never deleted.
+/// Defines the archive stream. Each part and seal is written once and never deleted.
 fn archive_stream(count: StreamCount) -> Stream {
     let subjects = [PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>"));
     let mut stream = Stream::named(ARCHIVE.to_owned(), count, &subjects);
-    // After kill -9 the broker reads the whole stream. With compression this takes nine times as long, a
+    // After `kill -9` the broker rereads the whole stream. With compression this takes nine times as long: a
     // minute for ten million events.
     stream.was("compression", json!("s2"));
     stream.set(REFUSE_MORE_PER_SUBJECT, json!(true));
@@ -266,9 +265,9 @@ fn archive_stream(count: StreamCount) -> Stream {
     stream
 }
 
-/// The stream of timers. Measured on 2.15.1: in a work queue, a fired wake-up is deleted once it is
-/// acknowledged, and a schedule waits without a consumer. A new schedule on a subject replaces the old one.
-/// An overdue schedule fires within 300 ms, also after a restart.
+/// Defines the timer stream. Behavior measured on 2.15.1: in a work queue, a fired timer is deleted once it is
+/// acknowledged, and a schedule persists without a consumer. A new schedule on a subject replaces the old one. An
+/// overdue schedule fires within 300 ms, including after a restart.
 fn timer_stream(count: StreamCount) -> Stream {
     let mut stream = Stream::named(TIMERS.to_owned(), count, &["cp.timer.>".to_owned()]);
     stream.set("retention", json!("workqueue"));
@@ -285,29 +284,28 @@ fn object_stream(count: StreamCount) -> Stream {
     stream
 }
 
-/// The most messages of one principal in its workspace's inbox, and the largest message in bytes. Together
-/// they take at most a quarter of the inbox, and far fewer messages than may be delivered before they are
-/// answered. So a principal that floods the inbox does not block the others.
+/// The maximum number of messages per principal in a workspace's inbox, and the maximum message size in bytes. One
+/// principal can therefore use at most a quarter of the inbox, and far less than the limit of unacknowledged
+/// messages, so it cannot block the others by flooding the inbox.
 const INBOX_OF_ONE_MAX: u32 = 1_000;
 const INBOX_MESSAGE_BYTES_MAX: u32 = 128 * 1024;
 
-/// The most messages of all principals in an inbox: at most half a gibibyte, so that one workspace cannot
-/// fill a store of the smallest size for the others. The limit is a count, because the broker reserves disk
-/// space for a limit in bytes even if it is unused. With 256 MiB per inbox, a store of 1 GB had room for only
-/// three.
+/// The maximum number of messages in an inbox across all principals. They total at most 512 MiB, so one workspace
+/// cannot fill even the smallest store. The limit is a count because the broker reserves disk space for a byte
+/// limit even if it is unused. At 256 MiB per inbox, a 1 GB store fits only three inboxes.
 const INBOX_MESSAGES_MAX: u32 = 4_096;
 
-/// The limit in bytes that older inboxes have.
+/// The byte limit of legacy inboxes.
 const OLDER_INBOX_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
-/// Limits for refused messages. The oldest are deleted first. The stream needs a limit in bytes because its
-/// messages differ a thousandfold in size. The broker reserves this space once, for all workspaces together.
+/// The limits for rejected messages. The oldest are deleted first. The stream needs a byte limit because message
+/// sizes vary a thousandfold. The broker reserves this space once for all workspaces.
 const REFUSED_MESSAGES_MAX: u32 = 100_000;
 const REFUSED_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
-/// INVARIANT: every publisher to this stream has its own account. The broker acknowledges to any subject that
-/// the publisher names, with rights that the publisher does not have. In this account that subject could be
-/// below `controlPlane.`, and the acknowledgement would be stored as an event.
+/// INVARIANT: every publisher to this stream has its own account. The broker sends its acknowledgment to any reply
+/// subject that the publisher specifies, with privileges that the publisher lacks. Within the services' account,
+/// that subject could be under `controlPlane.`, and the acknowledgment would be stored as an event.
 pub(super) fn inbox_stream(count: StreamCount, workspace: &WorkspaceId) -> Stream {
     let mut stream = Stream::named(inbox(workspace), count, &[inbox_filter(workspace)]);
     stream.set("retention", json!("workqueue"));
@@ -318,14 +316,13 @@ pub(super) fn inbox_stream(count: StreamCount, workspace: &WorkspaceId) -> Strea
     stream.was("max_bytes", json!(OLDER_INBOX_BYTES_MAX));
     stream.set("max_msg_size", json!(INBOX_MESSAGE_BYTES_MAX));
     stream.set("allow_direct", json!(false));
-    // The shortest window that the broker allows. The broker would drop a message whose id was already used
-    // under another principal's subject. Duplicates are recognised by the event's own `source` and `id`
-    // instead.
+    // The shortest window that the broker allows. Broker deduplication would drop a message whose ID was already
+    // used by another principal. Duplicates are detected by the event's own `source` and `id` instead.
     stream.set("duplicate_window", json!(100_000_000));
     stream
 }
 
-/// The stream in which earlier releases kept the totals of budgets. Each is deleted when its window has ended.
+/// Defines the stream in which earlier releases stored budget totals. Each total is deleted when its window ends.
 fn spent_stream(count: StreamCount) -> Stream {
     let mut stream = Stream::named(SPENT.to_owned(), count, &[format!("{SPENT_ROOT}.>")]);
     stream.set("allow_msg_ttl", json!(true));

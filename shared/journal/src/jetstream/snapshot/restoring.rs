@@ -1,4 +1,4 @@
-//! Streams from snapshots, each as it was when its writing began.
+//! Restores streams from snapshots, each to its state at the start of its export.
 
 use std::time::Duration;
 
@@ -10,18 +10,18 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 use super::{ANSWERED_WITHIN, Consumer, Keeper, Snapshot, SnapshotError, State, failed};
 use crate::jetstream::call::{CallError, parse_answer};
 
-/// The time limit for a new stream to be ready. A cluster first copies it to all its servers.
+/// The timeout for a restored stream to become ready. A cluster must first replicate it to all servers.
 const READY_WITHIN: Duration = Duration::from_mins(10);
 
-/// The time that consumers have to become ready. A cluster first elects their leaders.
+/// The timeout for consumers to become ready. A cluster must first elect their leaders.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The size of a piece on the way to the broker.
+/// The size of each chunk sent to the broker.
 const PIECE_BYTES: usize = 256 * 1024;
 
 impl Snapshot {
-    /// Returns true if messages were purged while the stream was written out. The stream may then have gaps
-    /// until [`Keeper::purge`] has removed what was archived.
+    /// Returns `true` if messages were purged during the export. The restored stream may then have gaps until
+    /// [`Keeper::purge`] removes the archived messages.
     pub fn may_have_gaps(&self) -> bool {
         let first = self.state.get("first_seq").and_then(Value::as_u64);
         first.is_some_and(|first| first < self.live_from)
@@ -29,7 +29,7 @@ impl Snapshot {
 }
 
 impl Keeper {
-    /// Makes a stream. It must not exist.
+    /// Creates a stream from a snapshot. The stream must not exist.
     pub async fn put(
         &self,
         snapshot: &Snapshot,
@@ -49,7 +49,7 @@ impl Keeper {
             state,
             ..
         } = snapshot;
-        let failed = |error: CallError| failed(&format!("read in `{stream}`"), error);
+        let failed = |error: CallError| failed(&format!("restore `{stream}`"), error);
         let subject = format!("$JS.API.STREAM.RESTORE.{stream}");
         let request = json!({ "config": config, "state": state });
         let request = request.to_string().into();
@@ -74,7 +74,10 @@ impl Keeper {
                 return match last {
                     Some(last) if last == made.last_seq => Ok(()),
                     Some(_) | None => {
-                        let why = format!("it ends at {} instead of {last:?}", made.last_seq);
+                        let why = format!(
+                            "the restored stream ends at sequence {}, expected {last:?}",
+                            made.last_seq
+                        );
                         Err(failed(CallError::Answer(why)))
                     }
                 };
@@ -85,7 +88,7 @@ impl Keeper {
         }
     }
 
-    /// Purges what was purged while the stream was written out. Only the archiver may do this.
+    /// Repeats any purge that happened during the export. Only the archiver has permission to do this.
     pub async fn purge(&self, snapshot: &Snapshot) -> Result<(), SnapshotError> {
         let operation = format!("STREAM.PURGE.{}", snapshot.stream);
         let request = json!({ "seq": snapshot.live_from });
@@ -93,7 +96,7 @@ impl Keeper {
         Ok(())
     }
 
-    /// Makes the durable consumers of a stream, and lets each go on after what was acknowledged.
+    /// Recreates the durable consumers of a stream, each resuming after its last acknowledged sequence.
     pub async fn put_consumers(&self, snapshot: &Snapshot) -> Result<(), SnapshotError> {
         let stream = &snapshot.stream;
         for Consumer {
@@ -104,7 +107,7 @@ impl Keeper {
         {
             let mut config = config.clone();
             if let Value::Object(config) = &mut config {
-                // The broker writes it.
+                // The broker sets this field itself.
                 config.remove("metadata");
             }
             let create = format!("CONSUMER.CREATE.{stream}.{name}");
@@ -117,7 +120,7 @@ impl Keeper {
                     .link
                     .api_patiently::<IgnoredAny>(&operation, &request, PATIENCE);
                 let asked = asked.await;
-                asked.map_err(|error| failed(&format!("answer `{operation}`"), error))?;
+                asked.map_err(|error| failed(&format!("handle `{operation}`"), error))?;
             }
         }
         Ok(())
