@@ -1,8 +1,9 @@
-//! The archiver seals events that have left the live window, and purges those that every service has seen.
+//! The archiver, which seals events that have left the live window and purges those that every service has
+//! consumed.
 //!
-//! It wakes up when the projection has read more, and by a timer for events that are still too young. A
-//! failed step is tried again, and nothing is purged meanwhile. The read model does not wait for the
-//! archiver. Any number of projectors may archive at once, because every stage can be repeated.
+//! It wakes when the projection advances, and on a timer for events that are not old enough yet. A failed step is
+//! retried, and nothing is purged in the meantime. The read model does not wait for the archiver. Every stage is
+//! idempotent, so any number of projectors can archive concurrently.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -27,31 +28,29 @@ use tokio::{
 
 use crate::{history::FORKED, store};
 
-/// The time until a consumer that holds up a purge is checked again. Its acknowledgements are no events, so
-/// they do not wake the archiver.
+/// The interval for rechecking a consumer that blocks a purge. Its acknowledgments are not events, so they do not
+/// wake the archiver.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
-/// The time until a failed step is tried again: the first after a fault that may pass by itself, the second
-/// after one that an operator has to fix.
+/// The delays before a failed step is retried: the first applies to transient errors, the second to errors that an
+/// operator must fix.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 const MENDED_AFTER: Duration = Duration::from_mins(10);
 
-/// The time that sealed windows wait for more after a purge: at least the first value, and at least the
-/// second value times the duration of the purge. During each purge the broker writes down every live subject,
-/// and appends wait. That takes 0.3 µs a subject, however few events are purged, and 1 µs for each purged
-/// event.
+/// The minimum interval between purges, during which sealed windows accumulate. It is the larger of the first value
+/// and the last purge's duration times the second. During each purge, the broker writes out every live subject and
+/// appends are blocked. This takes 0.3 µs per subject, however few events are purged, plus 1 µs per purged event.
 const PURGE_AGAIN_AFTER: Duration = Duration::from_secs(10);
 const PURGE_AGAIN_AFTER_TIMES: u32 = 100;
 
-/// A purge that takes longer is logged as a warning. From 10 s on, appends fail.
+/// The purge duration above which a warning is logged. At 10 s, appends start to fail.
 const LONG_PURGE: Duration = Duration::from_secs(3);
 
-/// The number of sealed windows that are purged without waiting for more. One purge also takes no more than
-/// this. With a million events live, purging 260,000 or 730,000 of them at once takes about 1 s, and purging
-/// all of them 2 s.
+/// The number of sealed windows that triggers an immediate purge, and the maximum per purge. With a million live
+/// events, purging 260,000 or 730,000 at once takes about 1 s, and purging all of them takes 2 s.
 const PURGED_AT_ONCE: u64 = 64;
 
-/// The events already received for the next window are kept in memory if it is due within this time.
+/// Events already received for the next window are kept in memory if that window is due within this time.
 const GOES_ON_WITHIN: Duration = Duration::from_secs(15);
 
 /// The archiving progress of a stream.
@@ -59,17 +58,17 @@ struct Progress {
     wait: Wait,
     /// The earliest time to purge fewer than [`PURGED_AT_ONCE`] windows.
     purge_at: Instant,
-    /// The windows that are sealed but not purged, as far as this process has verified them. Each is verified
-    /// right after it is sealed, because verifying all at once would keep the broker from its other work.
+    /// The sealed but unpurged windows that this process has verified. Each is verified right after sealing,
+    /// because verifying them all at once would starve the broker's other work.
     verified: BTreeMap<u64, Verified>,
 }
 
-/// The conditions that a stream waits for. The wait ends with the first one.
+/// The conditions that a stream is waiting for. The wait ends when either is met.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Wait {
-    /// The sequence that the projection has to read.
+    /// The sequence number that the projection must reach.
     sequence: u64,
-    /// The time at which the wait ends, if there is one.
+    /// The time at which the wait ends, if any.
     at: Option<Instant>,
 }
 
@@ -107,7 +106,7 @@ impl Wait {
     }
 }
 
-/// Archives until shutdown. Without a credential for the archive, it only logs a warning.
+/// Runs the archiver until shutdown. If no archive credential is configured, only logs a warning.
 pub async fn run(
     host: Arc<Host>,
     options: Option<(ConnectOptions, LiveWindow)>,
@@ -115,8 +114,7 @@ pub async fn run(
 ) {
     let Some((options, live)) = options else {
         tracing::warn!(
-            "NOTHING IS ARCHIVED, and the streams of the log grow for ever: give the projector \
-             `{}`",
+            "ARCHIVING IS DISABLED and the log's streams will grow without bound: set `{}` for the projector",
             edge::config::names::ARCHIVER_PASSWORD_FILE
         );
         return;
@@ -140,7 +138,10 @@ async fn archive(
             Err(error) => {
                 host.metrics.archiving.fails(true);
                 let reason = chain(&error);
-                tracing::warn!(reason, "nothing is archived: the archiver cannot connect");
+                tracing::warn!(
+                    reason,
+                    "archiving is suspended: the archiver failed to connect"
+                );
                 tokio::time::sleep(RETRY_AFTER).await;
             }
         }
@@ -151,7 +152,7 @@ async fn archive(
     }
 }
 
-/// Archives events that leave the live window, until the projection ends.
+/// Archives events as they leave the live window, until the projection stops.
 async fn follow(
     host: &Host,
     archiver: &Archiver,
@@ -162,7 +163,7 @@ async fn follow(
     tracing::info!(
         events,
         age_seconds = age.as_secs(),
-        "archiving what is older"
+        "archiving events outside the live window"
     );
     let begins = |stream| {
         let progress = Progress {
@@ -209,7 +210,7 @@ async fn follow(
         };
         tokio::select! {
             changed = positions.changed() => if changed.is_err() {
-                // The projection has ended, and the process ends with it.
+                // The projection has stopped, so the process is exiting.
                 return;
             },
             () = timer => {}
@@ -217,7 +218,7 @@ async fn follow(
     }
 }
 
-/// The work on one stream, until nothing is left to do.
+/// One archiving pass over a stream, which runs until no work remains.
 struct Work<'a> {
     host: &'a Host,
     archiver: &'a Archiver,
@@ -227,7 +228,7 @@ struct Work<'a> {
 impl Work<'_> {
     async fn run(&self, progress: &mut Progress) -> Result<Wait, ArchiveError> {
         let (archiver, stream) = (self.archiver, self.stream);
-        // The wait of the first window that is sealed but cannot be purged yet.
+        // The wait condition of the first sealed window that cannot be purged yet.
         let mut held = Wait::FOR_EVER;
         loop {
             let standing = archiver.standing(stream).await?;
@@ -243,7 +244,7 @@ impl Work<'_> {
                 to_purge = 0;
             }
             let may_wait = to_purge < PURGED_AT_ONCE && Instant::now() < progress.purge_at;
-            // Purging comes before sealing, because a full store has no room until something is purged.
+            // Purge before sealing, because a full store has no room until something is purged.
             if to_purge > 0 && !may_wait {
                 let at_most = to_purge.min(PURGED_AT_ONCE);
                 match self.purge(oldest, at_most, progress).await? {
@@ -253,7 +254,7 @@ impl Work<'_> {
                     Purged::StillLive(due) => held = wait(due, standing.last),
                     Purged::Awaited { consumer, floor } => {
                         let stream = stream.name();
-                        tracing::debug!(stream, consumer, floor, "a consumer holds up the purge");
+                        tracing::debug!(stream, consumer, floor, "purge is blocked by a consumer");
                         held = Wait::until(Instant::now() + ASK_AGAIN_AFTER);
                     }
                 }
@@ -263,7 +264,7 @@ impl Work<'_> {
             if due == Due::Now {
                 match self.seal(standing.sealed).await {
                     Ok(()) => {
-                        // The window may have been sealed before, and the archive restored since.
+                        // The window may have been sealed before, if the archive has since been restored.
                         progress.verified.remove(&standing.sealed);
                         self.verified(standing.sealed, progress).await?;
                         continue;
@@ -297,7 +298,10 @@ impl Work<'_> {
         while sealing.write_next(written).await? {}
         for subject in sealing.aside() {
             // The projection raises the incident.
-            tracing::warn!(subject, "archived aside: it does not continue its history");
+            tracing::warn!(
+                subject,
+                "event archived separately because it does not continue its aggregate's history"
+            );
         }
         failpoint::reach("archive-parts-written");
         sealing.seal().await?;
@@ -319,8 +323,8 @@ impl Work<'_> {
         Ok(verified)
     }
 
-    /// Purges at most `at_most` windows from `first` on, and only those that every consumer has seen. Sets
-    /// the time of the next purge.
+    /// Purges up to `at_most` windows starting at `first`, limited to those that every consumer has processed.
+    /// Schedules the next purge.
     async fn purge(
         &self,
         first: u64,
@@ -329,7 +333,7 @@ impl Work<'_> {
     ) -> Result<Purged, ArchiveError> {
         let (archiver, stream) = (self.archiver, self.stream);
         let mut last = first + at_most - 1;
-        // The consumers are checked first, because verifying may read all these windows.
+        // Check the consumers first, because verification may read all of these windows.
         while let Some(held) = archiver.holds_up(stream, first, last).await? {
             match held {
                 Purged::Awaited {
@@ -354,8 +358,8 @@ impl Work<'_> {
             tracing::warn!(
                 stream,
                 took_ms,
-                "appends waited for a purge, because so much is live: `{}` can be less, and a log \
-                 that is made with more streams has less in each",
+                "a purge blocked appends because the stream has many live events: reduce `{}`, or create \
+                 the log with more streams",
                 edge::config::names::LIVE_AGE
             );
         }
@@ -374,7 +378,7 @@ fn wait(due: Due, last: u64) -> Wait {
     }
 }
 
-/// Logs an error, raises an incident if the log has forked, and returns the wait until the next try.
+/// Logs an error, raises an incident if the log has forked, and returns the wait before the next attempt.
 async fn failed(host: &Host, stream: StreamId, error: &ArchiveError) -> Wait {
     let (stream, reason) = (stream.name(), chain(error));
     let passes = match error {
@@ -385,25 +389,25 @@ async fn failed(host: &Host, stream: StreamId, error: &ArchiveError) -> Wait {
         | ArchiveError::Differs { .. } => false,
     };
     if passes {
-        tracing::warn!(stream, reason, "not archived yet");
+        tracing::warn!(stream, reason, "archiving failed, will retry");
         return Wait::until(Instant::now() + RETRY_AFTER);
     }
     tracing::error!(
         stream,
         reason,
-        "not archived: nothing more of the stream is purged"
+        "archiving failed: purging is suspended for this stream"
     );
     if let ArchiveError::Forked { subject } = error
         && let Some(incident) = forked(subject, reason)
         && let Err(error) = incident::raise(host, &incident).await
     {
         let reason = chain(&error);
-        tracing::error!(reason, "an incident is not stored yet");
+        tracing::error!(reason, "failed to store an incident");
     }
     Wait::until(Instant::now() + MENDED_AFTER)
 }
 
-/// The incident about the aggregate that an archived subject belongs to.
+/// Builds an incident for the aggregate that an archived subject belongs to.
 fn forked(subject: &str, cause: String) -> Option<Incident> {
     let tokens: Vec<&str> = subject.split('.').skip(2).take(4).collect();
     let aggregate = AggregateId::from_prefix(&format!("{ROOT}.{}", tokens.join("."))).ok()?;

@@ -1,7 +1,7 @@
-//! The browser console: pages, scripts and styles that are compiled into the projector. The pages call the
-//! public API, and hold nothing that a caller without a credential may not see.
+//! The web console: pages, scripts and styles embedded in the projector. The pages call the public API and contain
+//! nothing that requires authentication.
 //!
-//! Deliberately absent: any answer that only the console gets.
+//! There are deliberately no console-only API endpoints.
 
 use axum::{
     Router,
@@ -29,11 +29,11 @@ use crate::answer::has;
 
 const DOCUMENT: &str = "index.html";
 
-/// Nothing is loaded from elsewhere, no script stands in a page, and no other page may show this one.
+/// The content security policy, which forbids external resources, inline scripts and framing.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
     font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
-/// The headers of every file.
+/// The headers sent with every file.
 static GUARDED: [(HeaderName, HeaderValue); 5] = [
     (CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY)),
     (X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
@@ -42,11 +42,11 @@ static GUARDED: [(HeaderName, HeaderValue); 5] = [
         HeaderName::from_static("cross-origin-opener-policy"),
         HeaderValue::from_static("same-origin"),
     ),
-    // The next version has other files, and its document must not meet the scripts of this one.
+    // Always revalidate, so that after an upgrade the new document is never used with cached old scripts.
     (CACHE_CONTROL, HeaderValue::from_static("no-cache")),
 ];
 
-/// The routes of the pages and of their files. They need no credential.
+/// Returns the routes for the pages and their assets. They require no credential.
 pub fn routes<Files: Embed + 'static>() -> Router {
     let document = async |headers: HeaderMap| match Files::get(DOCUMENT) {
         Some(file) => Ok(shown(file, &headers)),
@@ -75,7 +75,7 @@ async fn only_get() -> Refused {
     Refused::method_not_allowed("GET")
 }
 
-/// Builds the response: the file, or 304 if the browser already has it.
+/// Builds the response: the file, or a 304 if the browser's cached copy is current.
 fn shown(file: EmbeddedFile, asked: &HeaderMap) -> Response {
     let tag = format!("\"{}\"", Digest::from_bytes(file.metadata.sha256_hash()));
     let mut response = if has(asked, &tag) {

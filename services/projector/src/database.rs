@@ -1,13 +1,13 @@
-//! The read model in SQLite. All SQL of the service is in this module and its submodules.
+//! The SQLite read model. This module and its submodules contain all of the service's SQL.
 //!
-//! One connection writes, with one transaction per batch, and a small pool reads. Other modules only pass its
-//! connections on, so another database needs almost no change there.
+//! A single connection writes, with one transaction per batch, and a small pool reads. Other modules only pass the
+//! connections along, so switching databases would barely affect them.
 //!
-//! * [`rows`]: the rows of events and aggregates
-//! * [`write`]: storing a batch of events and everything that follows from it
-//! * [`read`]: the lookups of queries
-//! * `trees`: the Merkle tree over each stream
-//! * [`waiting`]: the number of waiting executions, by what they wait for
+//! * [`rows`]: the row types for events and aggregates
+//! * [`write`]: storing a batch of events and the rows derived from it
+//! * [`read`]: lookups for queries
+//! * `trees`: the Merkle tree of each stream
+//! * [`waiting`]: counts of waiting executions, by reason
 
 use std::{
     fs, io,
@@ -28,20 +28,19 @@ mod trees;
 pub mod waiting;
 pub mod write;
 
-/// The writer's cache of the file: 16 MiB. SQLite reads a negative number as KiB. Doubling it makes nothing
-/// faster.
+/// The writer's page cache size: 16 MiB. SQLite interprets a negative number as KiB. Doubling it gives no speedup.
 const WRITER_CACHE: &str = "-16384";
 
-/// The page size of a new file. A page holds some seven events, where 4 KiB would hold two and waste the
-/// rest.
+/// The page size for a new file. A page holds about seven events, whereas a 4 KiB page would hold two and waste the
+/// remaining space.
 const PAGE_BYTES: u32 = 8192;
 
-/// The size of the write-ahead log, in pages, at which it is moved into the file: 32 MiB. A page that was
-/// written many times meanwhile is moved only once.
+/// The write-ahead log size that triggers a checkpoint, in pages (32 MiB). A page that was written many times
+/// between checkpoints is copied only once.
 const CHECKPOINT_PAGES: &str = "4096";
 
-/// The version of the rules by which rows follow from events. Raise it with each change of those rules: when
-/// a database is opened, rows of another version are deleted and built anew from the log.
+/// The version of the projection logic that derives rows from events. Increment it whenever that logic changes.
+/// When a database is opened, rows from a different version are deleted and rebuilt from the log.
 const PROJECTION: i64 = 13;
 
 /// The statements that delete every row whose content depends on [`PROJECTION`].
@@ -63,22 +62,21 @@ const EMPTY: [&str; 15] = [
     "DELETE FROM projection",
 ];
 
-/// The part of the file that readers map into memory, in bytes. SQLite allows no more. The caches of all
-/// connections share one limit, so a reader that connects while the writer fills them would keep no page,
-/// and read each one again for every row.
+/// The number of bytes that readers memory-map, which is SQLite's maximum. The page caches of all connections share
+/// one limit. Without the mapping, a reader that connects while the writer has filled the cache could keep no pages
+/// and would reread them for every row.
 const READERS_MAP: &str = "2147418112";
 
-/// The number of queries answered at once. Each takes a thread of its own.
+/// The number of concurrent database readers. Each uses its own thread.
 const READERS: u32 = 4;
 
-/// The time a statement waits for another process that locks the file, such as a backup.
+/// The time a statement waits for a lock held by another process, such as a backup.
 const BUSY: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error(
-        "`{0}` is not a database this version can use: set `CONTROL_PLANE_DATABASE_URL` to \
-         `sqlite://<path>`"
+        "unsupported database URL `{0}`: set `CONTROL_PLANE_DATABASE_URL` to `sqlite://<path>`"
     )]
     Url(String),
     #[error("cannot create `{}`", path.display())]
@@ -94,7 +92,7 @@ pub enum OpenError {
         source: sqlx::Error,
     },
     #[error(
-        "cannot bring `{}` to this version's schema: delete it to have it built anew from the log",
+        "cannot migrate `{}` to the current schema: delete it to rebuild it from the log",
         path.display()
     )]
     Migrate {
@@ -104,7 +102,7 @@ pub enum OpenError {
     },
 }
 
-/// An opened read model.
+/// An open read model database.
 pub struct Database {
     pub writer: Writer,
     pub readers: SqlitePool,
@@ -117,8 +115,8 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Replaces a connection on which a write failed. After a full disk, SQLite has rolled back by itself,
-    /// and the connection does not know it.
+    /// Replaces the connection after a failed write. When the disk is full, SQLite rolls back automatically without
+    /// the connection being aware of it.
     pub async fn reopen(&mut self) -> Result<(), sqlx::Error> {
         self.connection = self.options.clone().connect().await?;
         Ok(())
@@ -126,8 +124,7 @@ impl Writer {
 }
 
 impl Database {
-    /// Opens the database. Creates the file, readable only by its owner, and brings its schema to this
-    /// version.
+    /// Opens the database and migrates it to the current schema. A new file is readable only by its owner.
     pub async fn open(url: &str) -> Result<Self, OpenError> {
         let path = path(url).ok_or_else(|| OpenError::Url(url.to_owned()))?;
         create(&path).map_err(|source| OpenError::Create {
@@ -139,7 +136,7 @@ impl Database {
             .create_if_missing(false)
             .page_size(PAGE_BYTES)
             .journal_mode(SqliteJournalMode::Wal)
-            // A power loss may undo the last transactions together with their positions. The log still has
+            // A power loss may roll back the last transactions together with their positions. The log still has
             // the events.
             .synchronous(SqliteSynchronous::Normal)
             .busy_timeout(BUSY);
@@ -174,13 +171,13 @@ impl Database {
     }
 }
 
-/// `sqlite:///var/lib/read.db` is absolute, `sqlite://read.db` is not.
+/// Extracts the file path from a URL. `sqlite:///var/lib/read.db` is absolute and `sqlite://read.db` is relative.
 fn path(url: &str) -> Option<PathBuf> {
     let path = url.strip_prefix("sqlite://")?;
     (!path.is_empty() && !path.contains('?')).then(|| PathBuf::from(path))
 }
 
-/// Creates the file, readable only by its owner. SQLite gives the same mode to the files it puts beside it.
+/// Creates the file, readable only by its owner. SQLite uses the same mode for its auxiliary files.
 fn create(path: &Path) -> io::Result<()> {
     if let Some(parent) = path
         .parent()
@@ -266,7 +263,7 @@ fn migrations() -> Migrator {
     ])
 }
 
-/// Deletes the rows of another version of the projection, all or nothing.
+/// Atomically deletes all rows if they were written by a different projection version.
 async fn of_this_version(writer: &mut SqliteConnection) -> Result<(), sqlx::Error> {
     let mut transaction = writer.begin_with("BEGIN IMMEDIATE").await?;
     let found: Option<i64> = sqlx::query_scalar("SELECT MAX(version) FROM projection")
@@ -278,7 +275,7 @@ async fn of_this_version(writer: &mut SqliteConnection) -> Result<(), sqlx::Erro
     tracing::info!(
         found,
         wanted = PROJECTION,
-        "the read model is built anew from the log"
+        "rebuilding the read model from the log"
     );
     for delete in EMPTY {
         sqlx::query(delete).execute(&mut *transaction).await?;

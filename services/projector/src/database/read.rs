@@ -1,13 +1,13 @@
-//! The lookups of queries. Each answer is one snapshot, together with the positions it reflects.
+//! Lookups for queries. Each result comes from one snapshot and includes the log positions it reflects.
 //!
-//! * [`executions`], [`approvals`]: lists, filtered and cut in SQL
-//! * [`catalogue`]: skills, and bundles of policies
-//! * [`incidents`]: faults that somebody has to look at
-//! * [`events`]: the stored events of a workspace, page by page
-//! * [`evidence`]: roots over the streams, and proofs
-//! * [`schedules`]: schedules, with their last runs
-//! * [`traces`]: a part of the history of an execution
-//! * [`verdicts`]: the recorded verdicts of many executions, with the facts behind them
+//! * [`executions`], [`approvals`]: lists, filtered and paginated in SQL
+//! * [`catalogue`]: skills and policy bundles
+//! * [`incidents`]: failures that require an operator's attention
+//! * [`events`]: a workspace's stored events, paginated
+//! * [`evidence`]: the streams' Merkle roots and proofs
+//! * [`schedules`]: schedules and their last runs
+//! * [`traces`]: part of an execution's history
+//! * [`verdicts`]: the recorded verdicts and facts of many executions
 
 use std::collections::BTreeSet;
 
@@ -32,24 +32,26 @@ pub mod verdicts;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    #[error("the read model cannot be read")]
+    #[error("cannot query the read model")]
     Sql(#[from] sqlx::Error),
-    #[error("the read model holds a row that cannot be understood")]
+    #[error("the read model contains an invalid row")]
     Row(#[from] serde_json::Error),
     #[error(transparent)]
     Positions(#[from] WriteError),
-    #[error("the read model lacks events of `{0}`: delete it to have it built anew from the log")]
+    #[error(
+        "the read model is missing events from `{0}`: delete the read model to rebuild it from the log"
+    )]
     Missing(String),
 }
 
 impl ReadError {
-    /// Returns true if too many queries run at once.
+    /// Returns whether the error was caused by too many concurrent queries.
     pub fn is_busy(&self) -> bool {
         matches!(self, Self::Sql(sqlx::Error::PoolTimedOut))
     }
 }
 
-/// The read side.
+/// Read access to the read model.
 #[derive(Clone)]
 pub struct Reader {
     pool: SqlitePool,
@@ -60,9 +62,9 @@ pub struct Reader {
 #[derive(Debug)]
 pub struct Page<T> {
     pub items: Vec<T>,
-    /// The number of items on all pages.
+    /// The total number of items across all pages.
     pub total: u64,
-    /// True if more items follow.
+    /// Whether there are more pages.
     pub more: bool,
     pub position: Positions,
 }
@@ -72,7 +74,7 @@ impl Reader {
         Self { pool, streams }
     }
 
-    /// Begins a transaction in which all reads see the same state.
+    /// Starts a transaction in which all reads see the same state.
     async fn snapshot(&self) -> Result<(Transaction<'static, Sqlite>, Positions), ReadError> {
         let mut snapshot = self.pool.begin().await?;
         let positions = positions(&mut snapshot, &self.streams).await?;
@@ -81,7 +83,7 @@ impl Reader {
 }
 
 impl<T> Page<T> {
-    /// Builds a page from the items found with a limit of `limit + 1`.
+    /// Builds a page from items that were fetched with a limit of `limit + 1`.
     fn cut(mut items: Vec<T>, limit: u32, total: i64, position: Positions) -> Self {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let more = items.len() > limit;
@@ -95,7 +97,7 @@ impl<T> Page<T> {
     }
 }
 
-/// The requester of an execution, without grants. That is enough to recognise a person.
+/// Builds the requester of an execution without its grants, which is enough to identify the person.
 fn asker(id: Option<String>, via: Option<String>) -> Result<Option<Actor>, ReadError> {
     let Some(id) = optional(id)? else {
         return Ok(None);
@@ -112,7 +114,7 @@ fn optional<T: DeserializeOwned>(text: Option<String>) -> Result<Option<T>, Read
     text.map(word).transpose()
 }
 
-/// Parses a value that is a single word in JSON.
+/// Parses a value whose JSON form is a string.
 fn word<T: DeserializeOwned>(text: String) -> Result<T, ReadError> {
     let described = text.clone();
     serde_json::from_value(serde_json::Value::String(text))

@@ -1,4 +1,4 @@
-//! Blocks that wait for votes, the votes that would count, and similar steps of the last days.
+//! Pending approvals, voter eligibility, and recent identical steps.
 
 use contracts::{
     facts::Actor,
@@ -15,11 +15,11 @@ use sqlx::{QueryBuilder, Row as _, Sqlite, SqliteConnection, sqlite::SqliteRow};
 use super::{Page, ReadError, Reader, asker, optional, word};
 use crate::database::{rows::VoteSubject, write::unsigned};
 
-/// The time for which a step with the same action and inputs is shown as similar. Someone who waits for money
-/// asks again after some days, while a payment that repeats each month is no mistake.
+/// How long a step with the same action and inputs is reported as a possible duplicate. Someone waiting for a
+/// payment may request it again after a few days, whereas a monthly payment is not a duplicate.
 const ALIKE_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 
-/// The maximum number of similar steps in the list.
+/// The maximum number of possible duplicates listed.
 const ALIKE_MAX: i64 = 10;
 
 const ALIKE: &str = "SELECT other.execution, other.step, other.status, other.since FROM effects AS this \
@@ -29,20 +29,20 @@ const ALIKE: &str = "SELECT other.execution, other.step, other.status, other.sin
     AND (other.execution <> this.execution OR other.step <> this.step) \
     ORDER BY other.since DESC LIMIT ?";
 
-/// A filter for the open blocks of a workspace.
+/// A filter for the pending approvals of a workspace.
 #[derive(Debug, Clone)]
 pub struct Wanted {
     pub workspace: WorkspaceId,
     pub execution: Option<ExecutionId>,
-    /// The person who would vote, or `None` if the caller may not vote at all.
+    /// The prospective voter, or `None` if the caller may not vote at all.
     pub voter: Option<Actor>,
-    /// Includes blocks on which `voter` may not vote.
+    /// Whether to include approvals that `voter` may not vote on.
     pub all: bool,
-    /// The current time. Expired blocks are left out, because a vote on them would be too late.
+    /// The current time. Expired approvals are omitted, because they can no longer be voted on.
     pub now: Timestamp,
 }
 
-/// The block after which a page begins.
+/// The approval after which a page starts.
 #[derive(Debug, Clone)]
 pub struct After {
     pub expires: Timestamp,
@@ -50,7 +50,7 @@ pub struct After {
     pub step: StepId,
 }
 
-/// A block, with details that not everybody may see.
+/// A pending approval, including details that not every caller may see.
 #[derive(Debug)]
 pub struct Waiting {
     pub summary: ApprovalSummary,
@@ -59,7 +59,7 @@ pub struct Waiting {
 }
 
 impl Reader {
-    /// Lists open blocks, the next to expire first.
+    /// Lists pending approvals, ordered by earliest expiry.
     pub async fn approvals(
         &self,
         wanted: &Wanted,
@@ -95,7 +95,7 @@ impl Reader {
         let items = rows.iter().map(waiting).collect::<Result<_, _>>()?;
         let mut page = Page::cut(items, limit, total, position);
         for item in &mut page.items {
-            // Authors of the inputs still find the step in their list, because they can reject or correct it.
+            // Authors of the inputs still see the step in their list, because they can reject or correct it.
             let mut excluded = item.summary.approval.excluded.iter().flatten();
             let is_voter = |id: &contracts::ids::PrincipalId| {
                 wanted
@@ -125,7 +125,7 @@ fn filter(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
     }
 }
 
-/// Adds the rule of `ApprovalRule::admits` as SQL, and the rule that nobody votes twice.
+/// Adds the SQL equivalent of `ApprovalRule::admits`, and excludes principals that have already voted.
 fn may_vote(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
     const NAMED: &str = "EXISTS (SELECT 1 FROM approval_names n WHERE n.workspace = a.workspace \
                          AND n.execution = a.execution AND n.step = a.step AND (";
@@ -140,7 +140,7 @@ fn may_vote(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
         "n.kind = 'principal' AND n.name",
         "n.kind = 'grant' AND n.name",
     );
-    // Instants are written with a fixed width, so they compare as texts.
+    // Timestamps have a fixed width, so they can be compared as strings.
     let now = wanted.now.to_string();
     query.push(")) OR EXISTS (SELECT 1 FROM json_each(a.deputies) d WHERE d.value ->> 'from' <= ");
     query.push_bind(&now).push(" AND d.value ->> 'until' > ");
@@ -160,7 +160,7 @@ fn may_vote(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted) {
     query.push(")))");
 }
 
-/// Adds the condition that `principal` is the voter's id, or that `grant` is one of the voter's grants.
+/// Adds the condition that `principal` is the voter's ID or `grant` is one of the voter's grants.
 fn is_voter(query: &mut QueryBuilder<Sqlite>, voter: &Actor, principal: &str, grant: &str) {
     query
         .push(principal)

@@ -1,4 +1,4 @@
-//! Lookups of skills and policy bundles. Skills are few, so they are listed whole.
+//! Lookups of skills and policy bundles. There are few skills, so they are loaded without pagination.
 
 use contracts::{
     bundle::{Bundle, BundleFinding},
@@ -20,13 +20,13 @@ use crate::database::write::{signed, unsigned};
 #[derive(Debug)]
 pub struct Listed {
     pub skill: SkillSummary,
-    /// True if the skill is shared by all workspaces. A workspace may have a skill of its own with the same
-    /// key and version.
+    /// Whether the skill is shared by all workspaces. A workspace may have its own skill with the same key and
+    /// version.
     pub is_shared: bool,
 }
 
 impl Reader {
-    /// Lists every known version of every skill that a workspace may use, its own and shared ones.
+    /// Lists all known versions of the skills available to a workspace, both its own and shared ones.
     pub async fn skills(
         &self,
         workspace: &WorkspaceId,
@@ -41,7 +41,7 @@ impl Reader {
         Ok((skills, position))
     }
 
-    /// Returns a bundle as JSON if it was ever requested in the workspace.
+    /// Returns a bundle as JSON if its activation was ever requested in the workspace.
     pub async fn bundle(
         &self,
         workspace: &WorkspaceId,
@@ -57,8 +57,7 @@ impl Reader {
         Ok(bundle)
     }
 
-    /// Lists the bundles requested in a workspace, newest first. Each comes with the version of the event
-    /// that requested it.
+    /// Lists a workspace's bundle activation requests, newest first, each with the version of its request event.
     pub async fn bundles(
         &self,
         workspace: &WorkspaceId,
@@ -109,7 +108,7 @@ impl Reader {
     }
 }
 
-/// A requested bundle, with the reasons if it was refused.
+/// A submitted bundle, with the findings if it was rejected.
 #[derive(Debug)]
 pub struct AskedFor {
     pub summary: BundleSummary,

@@ -1,4 +1,4 @@
-//! The stored events of a workspace, in the order in which they were stored, page by page.
+//! Paginated access to a workspace's events, in storage order.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -22,15 +22,14 @@ use crate::database::{
     write::{digest, raw, signed, unsigned},
 };
 
-/// The maximum number of events in a page, and of bytes in their payloads. A reader that stops reading holds
-/// on to this much memory.
+/// The maximum number of events and of payload bytes in a page. A stalled client retains this much memory.
 const PAGE: usize = 64;
 const PAGE_BYTES: usize = 512 * 1024;
 
-/// The maximum number of events of a workspace, or of one aggregate in it, that a page examines, whether they
-/// match or not. That takes some milliseconds of a reading thread that other queries wait for. The next page
-/// continues from there. Counting up to this limit takes as long as a page, so it is repeated only after a
-/// page has reached the limit.
+/// The maximum number of events, matching or not, that one page scans in a workspace or aggregate. A full scan
+/// occupies a reader thread for a few milliseconds, during which other queries wait. The next page continues where
+/// the scan stopped. Finding the end of the scan range costs as much as reading a page, so it is recomputed only
+/// after a page reaches it.
 pub const LOOKED_AT_MAX: u32 = 10_000;
 
 /// A filter for the events of a workspace.
@@ -38,17 +37,17 @@ pub const LOOKED_AT_MAX: u32 = 10_000;
 pub struct Wanted {
     pub workspace: WorkspaceId,
     pub events: BTreeSet<EventName>,
-    /// The id of an aggregate.
+    /// The ID of an aggregate.
     pub aggregate: Option<String>,
     pub statuses: Option<BTreeSet<Status>>,
 }
 
-/// A place in the order in which events were stored.
+/// A position in the storage order of events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     ordinal: i64,
-    /// The end of the range that pages from here examine. It is counted once and reused by each page on the
-    /// way.
+    /// The end of the range that pages from this position scan. It is computed once and reused for each page in the
+    /// range.
     until: Option<i64>,
 }
 
@@ -68,21 +67,21 @@ pub struct Stored {
     pub requester: Option<Actor>,
 }
 
-/// A page of events, and the place where the next page begins.
+/// A page of events, and the position where the next page starts.
 #[derive(Debug)]
 pub struct EventPage {
     pub events: Vec<Stored>,
     pub place: Place,
-    /// The event at that place, if the page stopped at the limit of examined events. Everything in its stream
-    /// up to this event has been examined.
+    /// The event at that position, if the page stopped at the scan limit. All events in its stream up to this one
+    /// have been scanned.
     pub looked_at: Option<Position>,
-    /// The positions up to which everything was read, if nothing more is stored for now.
+    /// The log positions that have been read, if the page reached the current end of the read model.
     pub end: Option<Positions>,
 }
 
 impl Reader {
-    /// Returns the place just before the first event that `after` does not cover. It may cover some of the
-    /// events that follow.
+    /// Returns the position just before the first event that `after` does not cover. `after` may still cover some
+    /// later events.
     pub async fn place_after(&self, after: &Positions) -> Result<Place, ReadError> {
         let (mut snapshot, _) = self.snapshot().await?;
         let mut first = QueryBuilder::<Sqlite>::new("SELECT MIN(ordinal) FROM (");
@@ -108,7 +107,7 @@ impl Reader {
         Ok((Place::at(last_ordinal(&mut snapshot).await?), positions))
     }
 
-    /// Returns the next page of matching events. Unreadable events are left out.
+    /// Returns the next page of matching events. Events that cannot be decoded are skipped.
     pub async fn events(&self, wanted: &Wanted, place: Place) -> Result<EventPage, ReadError> {
         let (mut snapshot, positions) = self.snapshot().await?;
         let end = last_ordinal(&mut snapshot).await?;
@@ -151,8 +150,8 @@ impl Reader {
         Ok(page)
     }
 
-    /// Finds the last event of an aggregate up to a position, and returns the event before it. Returns `None`
-    /// unless the read model has both, each once and in their order.
+    /// Finds an aggregate's last event at or before a position, and returns its predecessor. Returns `None` unless
+    /// the read model has both events, exactly once and in order.
     pub async fn head_before(
         &self,
         aggregate: &AggregateId,
@@ -247,7 +246,7 @@ async fn last_ordinal(snapshot: &mut sqlx::SqliteConnection) -> Result<i64, Read
     Ok(last.unwrap_or(0))
 }
 
-/// Returns the last ordinal that pages from here examine, or `None` if they examine everything that is left.
+/// Returns the last ordinal that pages from this position scan, or `None` if they scan all remaining events.
 async fn look_until(
     snapshot: &mut sqlx::SqliteConnection,
     wanted: &Wanted,
@@ -260,9 +259,8 @@ async fn look_until(
     Ok(query.build_query_scalar().fetch_optional(snapshot).await?)
 }
 
-/// Adds the range of events to examine. The index holds all columns of the filter. It is named because
-/// SQLite's planner would prefer an index by event name: the planner does not know how few events are
-/// examined.
+/// Adds the range of events to scan. The index covers all filter columns. It is specified explicitly, because
+/// SQLite's planner does not know how small the range is and would prefer an index by event name.
 fn beyond(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted, place: Place) {
     query.push(" FROM events INDEXED BY ");
     query.push(match &wanted.aggregate {

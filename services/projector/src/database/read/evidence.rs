@@ -1,5 +1,5 @@
-//! Merkle roots over the streams, proofs that events are in them, and the events of an execution with
-//! everything it was decided on.
+//! The streams' Merkle roots, inclusion proofs, and an execution's events with everything its decisions were based
+//! on.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -28,19 +28,19 @@ use crate::database::{
     write::{digest, raw, signed, unsigned},
 };
 
-/// A snapshot of the log that answers several questions about the same moment.
+/// A consistent snapshot of the log, for running several lookups.
 pub struct Moment {
     snapshot: Transaction<'static, Sqlite>,
     position: Positions,
     streams: Vec<StreamId>,
-    /// The hashes computed so far. Proofs of neighbouring events share most of them.
+    /// A cache of computed hashes. Proofs of neighboring events share most of them.
     known: HashMap<(StreamId, Range<u64>), Digest>,
 }
 
 #[derive(Debug)]
 pub struct Found {
     pub position: Position,
-    /// The time by the broker's clock.
+    /// The time the event was stored, according to the broker's clock.
     pub stored_at: Option<Timestamp>,
     pub hash: Digest,
     pub raw: Raw,
@@ -51,8 +51,8 @@ const OF_EXECUTION: &str = "SELECT stream, sequence, subject, headers, payload, 
     FROM events INDEXED BY events_of_aggregate WHERE workspace = ? AND aggregate = ? \
     AND kind IN ('execution', 'incident') ORDER BY ordinal";
 
-/// Selects the events of skills, policies and holds that a workspace decides on, up to a sequence or an instant. The inner
-/// query sorts without the large columns, which are then read event by event.
+/// Selects the skill, policy and hold events that a workspace's decisions are based on, up to a sequence number or
+/// timestamp. The inner query sorts without the large columns, which are then read one event at a time.
 const OF_CATALOGUE: &str = "SELECT stream, sequence, subject, headers, payload, stored_at, hash FROM \
     (SELECT ordinal AS place FROM events INDEXED BY events_by_version WHERE kind <> 'execution' \
      AND workspace IN (?, ?) AND kind IN ('skill', 'policy', 'hold') AND NOT (kind = 'policy' AND aggregate = 'notices') \
@@ -88,7 +88,7 @@ impl Moment {
         Ok(Checkpoint { at, trees, shown })
     }
 
-    /// Proves that an event is at its position.
+    /// Returns the inclusion proof for the event at a position.
     pub async fn includes(
         &mut self,
         Position { stream, sequence }: Position,
@@ -98,7 +98,7 @@ impl Moment {
         self.each(stream, beside).await
     }
 
-    /// Proves that a stream has only been appended to since it ended at this position.
+    /// Returns the consistency proof that a stream has only been appended to since it ended at this position.
     pub async fn grew(
         &mut self,
         Position { stream, sequence }: Position,
@@ -130,8 +130,8 @@ impl Moment {
         Ok(hash)
     }
 
-    /// Returns the events of an execution, or `None` if they take more than `bytes_max`. Their size is
-    /// subtracted from `bytes_max`.
+    /// Returns the events of an execution, or `None` if they exceed `bytes_max`. Their size is subtracted from
+    /// `bytes_max`.
     pub async fn execution(
         &mut self,
         aggregate: &AggregateId,
@@ -143,8 +143,8 @@ impl Moment {
         self.events(query, bytes_max).await
     }
 
-    /// Returns the skill and policy events that a workspace decided on, up to a sequence of the catalogue and
-    /// up to an instant. `bytes_max` works as in [`Self::execution`].
+    /// Returns the skill and policy events that a workspace's decisions were based on, up to a catalog position and
+    /// a timestamp. `bytes_max` works as in [`Self::execution`].
     pub async fn catalogue(
         &mut self,
         workspace: &WorkspaceId,

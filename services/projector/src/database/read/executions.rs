@@ -1,4 +1,4 @@
-//! Lookups of executions by the properties that people search for.
+//! Lookups of executions by their searchable properties.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ pub struct Wanted {
 }
 
 impl Wanted {
-    /// Matches all executions of a workspace.
+    /// Returns a filter that matches all executions of a workspace.
     pub fn all(workspace: WorkspaceId) -> Self {
         Self {
             workspace,
@@ -76,19 +76,19 @@ pub struct Span {
 pub enum From {
     /// Skips this many executions.
     Offset(u32),
-    /// Starts after this place, even if its execution has left the list.
+    /// Starts after this position, even if its execution no longer matches the filter.
     After(Place),
 }
 
-/// The place of an execution in a list, by the instant that the list is sorted by. The last comes first. Of
-/// two with the same instant, the one with the greater id comes first.
+/// An execution's position in a list, identified by its sort timestamp and ID. Lists are in descending order of
+/// timestamp and then ID.
 #[derive(Debug, Clone, Copy)]
 pub struct Place {
     pub at: Timestamp,
     pub id: ExecutionId,
 }
 
-/// The number of executions of each status.
+/// The number of executions in each status.
 pub type Counts = BTreeMap<Status, u64>;
 
 impl Reader {
@@ -116,7 +116,7 @@ impl Reader {
     }
 }
 
-/// Counts the executions of each status. The filter for statuses itself does not apply.
+/// Counts the executions in each status, ignoring the status filter.
 async fn counts(snapshot: &mut SqliteConnection, wanted: &Wanted) -> Result<Counts, ReadError> {
     let wanted = Wanted {
         statuses: Vec::new(),
@@ -131,7 +131,7 @@ async fn counts(snapshot: &mut SqliteConnection, wanted: &Wanted) -> Result<Coun
         .collect()
 }
 
-/// The number of executions with one of these statuses, or of all if none is named.
+/// Returns the number of executions with one of these statuses, or the total if `statuses` is empty.
 fn counted(counts: &Counts, statuses: &[Status]) -> i64 {
     let wanted = |status: &Status| statuses.is_empty() || statuses.contains(status);
     let counts = counts.iter().filter(|(status, _)| wanted(status));
@@ -144,12 +144,13 @@ pub(super) fn in_order(query: &mut QueryBuilder<Sqlite>, wanted: &Wanted, from: 
         Sort::UpdatedAt => "updated_at",
     };
     if let From::After(Place { at, id }) = from {
-        // A comparison of the whole pair lets SQLite enter the index at this place.
+        // A row-value comparison lets SQLite seek directly to this position in the index.
         query.push(" AND (").push(column).push(", id) < (");
         query.push_bind(at.as_millis());
         query.push(", ").push_bind(id.to_string()).push(")");
     }
-    // The sign keeps SQLite from walking through all executions in order, to find the few that are named.
+    // The unary plus stops SQLite from scanning all executions in sort order to find the few with the specified
+    // IDs.
     let sign = if wanted.ids.is_empty() { "" } else { "+" };
     query.push(" ORDER BY ").push(sign).push(column);
     query.push(" DESC, id DESC LIMIT ");
@@ -291,10 +292,9 @@ fn one_of<T: Into<String>>(
     query.push(")");
 }
 
-/// Keeps what has `text` anywhere in its text.
+/// Adds the condition that the intent's text contains `text`.
 fn containing(query: &mut QueryBuilder<Sqlite>, text: &str) {
-    // The index holds every three letters in a row, so that it finds nothing shorter. Its language ends a
-    // text at a zero.
+    // The trigram index cannot match fewer than three characters, and its query syntax treats NUL as a terminator.
     if text.chars().count() < 3 || text.contains('\0') {
         query
             .push(" AND instr(text_folded, ")

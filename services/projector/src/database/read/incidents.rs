@@ -17,11 +17,11 @@ pub struct Wanted {
     pub workspace: WorkspaceId,
     pub status: Option<IncidentStatus>,
     pub execution: Option<ExecutionId>,
-    /// Any code if there is none.
+    /// The codes to match. An empty list matches any code.
     pub codes: Vec<String>,
 }
 
-/// The place of an incident in the list.
+/// An incident's position in the list.
 #[derive(Debug)]
 pub struct Place {
     pub at: Timestamp,
@@ -29,7 +29,7 @@ pub struct Place {
 }
 
 impl Reader {
-    /// Lists incidents, the newest first, and counts the open ones whatever the wanted status is.
+    /// Lists incidents, newest first, and counts the open ones regardless of the status filter.
     pub async fn incidents(
         &self,
         wanted: &Wanted,

@@ -14,29 +14,29 @@ use super::{Page, ReadError, Reader, optional, word};
 #[derive(Debug)]
 pub struct Wanted {
     pub workspace: WorkspaceId,
-    /// Only this one, disabled or not.
+    /// Matches only this schedule, even if it is disabled.
     pub id: Option<ScheduleId>,
     pub with_disabled: bool,
 }
 
-/// A schedule as it was defined last.
+/// The latest definition of a schedule.
 #[derive(Debug)]
 pub struct Found {
     pub created: ScheduleCreated,
     pub disabled: Option<ScheduleDisabled>,
-    /// The last run that was not left out.
+    /// The most recent run that was not skipped.
     pub last_run: Option<LastRun>,
 }
 
-/// Selects schedules with the last run of each. `CROSS JOIN` is not possible here, because most new
-/// schedules have no run.
+/// Selects schedules with their last runs. `CROSS JOIN` cannot be used here, because most new schedules have no
+/// runs.
 const WITH_LAST_RUN: &str = "SELECT created, disabled, run.id AS run, run.scheduled_at, run.status \
     FROM schedules LEFT JOIN executions AS run ON run.place = (SELECT place FROM executions \
     INDEXED BY runs_of_schedules WHERE executions.workspace = schedules.workspace \
     AND executions.schedule = schedules.id AND scheduled_at IS NOT NULL ORDER BY scheduled_at DESC LIMIT 1)";
 
 impl Reader {
-    /// Lists schedules by id.
+    /// Lists schedules, ordered by ID.
     pub async fn schedules(
         &self,
         wanted: &Wanted,
