@@ -1,5 +1,4 @@
-//! A skill aggregate: every version of one key, and whether it was requested, installed, rejected
-//! or disabled.
+//! The skill aggregate: every version of one key, and whether it was requested, installed, rejected or disabled.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -24,7 +23,7 @@ use uuid::Uuid;
 pub struct Skill {
     pub head: Option<Head>,
     pub installations: BTreeMap<InstallationId, Installation>,
-    /// The installation that is in effect for each version.
+    /// The current installation of each version.
     pub installed: BTreeMap<String, Standing>,
 }
 
@@ -34,7 +33,7 @@ pub struct Installation {
     pub version: u64,
     pub request: Arc<SkillInstallRequested>,
     pub answer: Option<InstallOutcome>,
-    /// Set if the version was disabled while the request waited. The later instruction wins.
+    /// Set if the version was disabled while the request was pending. The later command wins.
     pub disabled: Option<Arc<SkillDisabled>>,
 }
 
@@ -51,17 +50,18 @@ pub struct Standing {
     pub disabled: Option<Arc<SkillDisabled>>,
 }
 
-/// The reason why a request is refused.
+/// The reason why a request was rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
     #[error(
-        "`{key}` `{version}` has other content, installed or asked for: publish this under a new version"
+        "`{key}` `{version}` is already installed or requested with different content: publish this under a \
+         new version"
     )]
     VersionConflict {
         key: SkillKey,
         version: SkillVersion,
     },
-    #[error("no installed version of `{key}` is `{version}`")]
+    #[error("version `{version}` of `{key}` is not installed")]
     VersionNotFound {
         key: SkillKey,
         version: SkillVersion,
@@ -88,7 +88,7 @@ impl Skill {
     #[must_use]
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "a skill's subjects hold only these events; the broker refuses others"
+        reason = "a skill's subjects contain only these events; the broker rejects others"
     )]
     pub fn evolve(mut self, recorded: &Recorded) -> Self {
         match &recorded.event {
@@ -146,7 +146,7 @@ impl Skill {
         self
     }
 
-    /// The requests that the verifier has not answered, oldest first.
+    /// Returns the requests that the verifier has not decided yet, oldest first.
     pub fn unanswered(&self) -> impl Iterator<Item = &SkillInstallRequested> {
         self.in_order()
             .into_iter()
@@ -154,7 +154,7 @@ impl Skill {
             .map(|installation| installation.request.as_ref())
     }
 
-    /// All requested installations, oldest first.
+    /// Returns all requested installations, oldest first.
     pub fn in_order(&self) -> Vec<&Installation> {
         let mut installations: Vec<_> = self.installations.values().collect();
         installations.sort_by_key(|installation| installation.version);
@@ -162,7 +162,7 @@ impl Skill {
     }
 }
 
-/// The key of a part of a skill that is too large for one manifest: `shop`, `shop-part2` and so on.
+/// Returns the key for one part of a skill that is too large for a single manifest: `shop`, `shop-part2` and so on.
 pub fn part_key(key: &SkillKey, number: usize) -> String {
     match number {
         1 => key.to_string(),
@@ -170,25 +170,25 @@ pub fn part_key(key: &SkillKey, number: usize) -> String {
     }
 }
 
-/// The number of a further part, if `part` is the key of one.
+/// Returns the part number, if `part` is the key of an additional part of `key`.
 pub fn part_number(key: &SkillKey, part: &str) -> Option<usize> {
     let number = part.strip_prefix(key.as_str())?.strip_prefix("-part")?;
     number.parse().ok()
 }
 
-/// A request to install, as it was sent.
+/// A submitted installation request.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Install {
     pub key: SkillKey,
     pub version: SkillVersion,
     pub artifact_digest: String,
     pub manifest: SkillManifest,
-    /// Why this version may declare a lower effect or risk than an installed one.
+    /// The justification for declaring a lower effect or risk than an installed version.
     pub lowering_reason: Option<String>,
     pub by: Actor,
 }
 
-/// Identifies the content of a manifest, without its signature.
+/// Returns the digest of a manifest's content, excluding its signature.
 fn content(manifest: &SkillManifest) -> Digest {
     let unsigned = SkillManifest {
         signature: None,
@@ -197,8 +197,8 @@ fn content(manifest: &SkillManifest) -> Digest {
     facts_digest(&unsigned)
 }
 
-/// Requests an installation. Returns the events, and the installation to wait for. Content that is
-/// installed already or being checked is not requested again. Rejected content is.
+/// Requests an installation. Returns the events and the installation to wait for. Content that is already installed
+/// or pending is not requested again, but rejected content is.
 pub fn request_install(
     skill: &Skill,
     install: &Install,
@@ -218,8 +218,8 @@ pub fn request_install(
             version: install.version.clone(),
         });
     }
-    // Only an identical request gets the earlier answer. The same content with another signature or
-    // another artifact is a new question.
+    // Only an identical request reuses the earlier result. The same content with a different signature or artifact
+    // must be verified again.
     let asked_for = facts_digest(&install.manifest);
     let same = |installation: &&Installation| {
         installation.request.version == install.version
@@ -254,14 +254,14 @@ pub fn request_install(
 }
 
 fn installation_id(skill: &Skill, install: &Install, content: &Digest) -> InstallationId {
-    /// A namespace of this project, drawn at random once.
+    /// A project-specific namespace, generated randomly once.
     const NAMESPACE: Uuid = Uuid::from_u128(0x3b5a_97b4_6e2f_4c02_9d15_77c3_0a4e_6b88);
     let number = skill.installations.len();
     let name = format!("{}\n{}\n{content}\n{number}", install.key, install.version);
     InstallationId::of(uuid_v5(&NAMESPACE, name.as_bytes()))
 }
 
-/// Disables one version, or all. Appends nothing if they are disabled already.
+/// Disables one version or all versions. Appends nothing if they are already disabled.
 pub fn disable(
     skill: &Skill,
     key: &SkillKey,
@@ -307,11 +307,11 @@ pub struct Checked {
     pub report: VerificationReport,
     pub manifest_digest: Option<Digest>,
     pub trust_digest: Digest,
-    /// Sequence of the catalogue whose trust document was used.
+    /// The sequence of the catalog whose trust document was used.
     pub catalogue: u64,
 }
 
-/// Returns the verifier's answer to `request`, or nothing if it was answered before.
+/// Returns the verifier's decision on `request`, or nothing if it was already decided.
 pub fn answer(
     skill: &Skill,
     request: &SkillInstallRequested,

@@ -1,5 +1,5 @@
-//! A history as readers see it: one entry per event. Personal data in payloads is left out unless a
-//! reader asks for it.
+//! The read view of a history: one entry per event. Personal data in payloads is omitted unless the reader requests
+//! it.
 
 use contracts::{
     event::{Event, EventName},
@@ -20,12 +20,12 @@ pub use cloud_event::{NoCloudEvent, cloud_event, cloud_event_json};
 /// The part of a payload that a reader may see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Payloads {
-    /// Only the members that never hold personal data.
+    /// Only the fields that never contain personal data.
     Masked,
     Whole,
 }
 
-/// The trace of a whole history.
+/// Returns the trace of a whole history.
 pub fn entries(events: &[Recorded], payloads: Payloads) -> Vec<TraceEntry> {
     let mut state = Execution::NeverReceived;
     events
@@ -77,7 +77,7 @@ fn payload(event: &Event) -> Map<String, Value> {
     }
 }
 
-/// The payload as a reader without the grant for it sees it.
+/// Returns the payload as shown to a reader without the grant to see all of it.
 fn masked(event: &Event) -> Map<String, Value> {
     const ALWAYS: &[&str] = &["executionId", "stepId", "by", "actor", "rules"];
     let payload = payload(event);
@@ -93,8 +93,8 @@ fn select(payload: &Map<String, Value>, members: &[&str]) -> Map<String, Value> 
         .collect()
 }
 
-/// The members of each payload that tell one event from another and never hold what a person
-/// wrote or a skill was given: no text, draft, input, output, note or free reason.
+/// Returns the payload fields that distinguish events and never contain user or skill data: no text, draft, input,
+/// output, note or free-form reason.
 #[expect(clippy::too_many_lines, reason = "one table, a row per event")]
 const fn shown(event: EventName) -> &'static [&'static str] {
     match event {
@@ -239,7 +239,7 @@ const fn shown(event: EventName) -> &'static [&'static str] {
     }
 }
 
-/// The principal that caused an event, if there was one.
+/// Returns the principal that caused an event, if any.
 pub fn actor(event: &Event) -> Option<&Actor> {
     match event {
         Event::IntentReceived(event) => Some(&event.actor),
@@ -268,7 +268,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
         Event::ScheduleCreated(event) => Some(&event.by),
         Event::ScheduleDisabled(event) => Some(&event.by),
         Event::IncidentResolved(event) => Some(&event.by),
-        // A worker reports by its token and not by its name.
+        // A worker is identified by its token, not by its name.
         Event::StepReported(_)
         | Event::DraftRequested(_)
         | Event::PlanCompiled(_)
@@ -298,7 +298,7 @@ pub fn actor(event: &Event) -> Option<&Actor> {
     }
 }
 
-/// The step that an event is about.
+/// Returns the step that an event is about.
 pub fn step_of(event: &Event) -> Option<&StepId> {
     match event {
         Event::ExecutionApproved(event) => Some(&event.step_id),

@@ -1,8 +1,8 @@
-//! The amount that a step moves, as its inputs state it.
+//! Extracts the amount of money that a step moves from its inputs.
 //!
-//! An action names the places of its amount by JSON pointers. The values there may fit the action's
-//! schema and still state no amount. The misfit is then recorded as a fact too, so that an amount
-//! that policy cannot see is never mistaken for no amount.
+//! An action locates its amount with JSON pointers. The values there may match the action's schema and still not be
+//! a valid amount. The mismatch is then recorded as a fact, so that an unreadable amount is never mistaken for no
+//! amount.
 
 use contracts::{
     facts::{Amount, Misfit, Unread},
@@ -15,10 +15,10 @@ use serde_json::Value;
 /// The largest amount. Other JSON readers would round larger integers.
 const MINOR_MAX: i64 = 1 << 53;
 
-/// The largest exponent that is written out. No amount has that many digits.
+/// The largest exponent that is expanded. No amount has that many digits.
 const EXPONENT_MAX: usize = 32;
 
-/// The most decimal places that any currency has.
+/// Maximum number of decimal places of any currency.
 const MINOR_DIGITS_MAX: usize = 4;
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -27,8 +27,8 @@ pub struct Stated {
     pub unread: Vec<Unread>,
 }
 
-/// The amount in a planned step's inputs, which may refer to outputs. A value that is not known yet
-/// is not reported as a misfit.
+/// Extracts the amount from a planned step's inputs, which may reference outputs. A value that is not known yet is
+/// not reported as a mismatch.
 pub fn in_plan(pointer: &AmountPointer, with: &Value) -> Stated {
     let mut stated = stated(pointer, &binding::known_part(Forms::All, with));
     if stated.unread.is_empty() && pointer.default_currency.is_none() {
@@ -48,7 +48,7 @@ pub fn in_plan(pointer: &AmountPointer, with: &Value) -> Stated {
     stated
 }
 
-/// The amount in inputs that are all known.
+/// Extracts the amount from fully resolved inputs.
 pub fn stated(pointer: &AmountPointer, inputs: &Value) -> Stated {
     let at = |pointer: &Option<String>| inputs.pointer(pointer.as_ref()?);
     let currency = match (at(&pointer.currency), &pointer.default_currency) {
@@ -80,7 +80,7 @@ pub fn stated(pointer: &AmountPointer, inputs: &Value) -> Stated {
     }
 }
 
-/// The kind of a value, for a person: “it holds …”.
+/// Describes the type of an unreadable value, for use in a message.
 pub const fn described(found: Misfit) -> &'static str {
     match found {
         Misfit::Nothing => "nothing",
@@ -88,10 +88,10 @@ pub const fn described(found: Misfit) -> &'static str {
         Misfit::Boolean => "a boolean",
         Misfit::Fraction => "a fraction",
         Misfit::Negative => "a negative number",
-        Misfit::TooLarge => "a number beyond 2^53",
+        Misfit::TooLarge => "a number greater than 2^53",
         Misfit::Number => "a number",
-        Misfit::Text => "a text",
-        Misfit::NoCurrency => "a text that is no currency",
+        Misfit::Text => "a string",
+        Misfit::NoCurrency => "a string that is not a currency code",
         Misfit::List => "a list",
         Misfit::Object => "an object",
         Misfit::Secret => "a secret",
@@ -119,7 +119,7 @@ fn decimal(value: Option<&Value>, minor_digits: usize) -> Result<i64, Misfit> {
     whole(&format!("{mantissa}e{}", exponent.saturating_add(shift)))
 }
 
-/// Whether a string has only digits, an optional minus sign and at most one decimal point.
+/// Returns whether a string contains only digits, an optional minus sign and at most one decimal point.
 fn is_decimal(text: &str) -> bool {
     let digits = text.strip_prefix('-').unwrap_or(text).replacen('.', "", 1);
     !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit())
@@ -152,8 +152,7 @@ fn misfit(value: Option<&Value>) -> Misfit {
     }
 }
 
-/// The integer that a number spells: `20000.0` and `2e4` are the same, as they are for a JSON
-/// Schema.
+/// Parses a number as an integer. As in JSON Schema, `20000.0` and `2e4` are the same integer.
 fn whole(text: &str) -> Result<i64, Misfit> {
     let (is_negative, text) = match text.strip_prefix('-') {
         Some(text) => (true, text),
@@ -197,7 +196,7 @@ fn whole(text: &str) -> Result<i64, Misfit> {
     }
 }
 
-/// True if the value at the pointer `outer` contains the value at `inner`, or is that value.
+/// Returns whether the pointer `inner` equals `outer` or points below it.
 fn is_around(outer: &str, inner: &str) -> bool {
     inner
         .strip_prefix(outer)

@@ -1,4 +1,4 @@
-//! The annotations of a policy: everything it states besides permitting or forbidding.
+//! Policy annotations: everything that a policy specifies besides permit or forbid.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::fault::Fault;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Annotations {
-    /// `@reason("…")`: for people.
+    /// `@reason("…")`: a human-readable explanation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// `@risk("low|medium|high|blocked")`.
@@ -41,18 +41,17 @@ pub struct Annotations {
     pub edit_and_approve: Option<bool>,
 }
 
-/// The largest quorum. Nobody gathers more votes than this for one step.
+/// The maximum quorum. A larger one would be impractical for a single step.
 const QUORUM_MAX: u32 = 20;
 
-/// The longest time to wait for an approval. A question that nobody has answered in a quarter of a
-/// year is no longer the same question.
+/// Maximum lifetime of an approval request. After three months, a request is too stale to approve.
 const EXPIRES_MS_MAX: u64 = 90 * 24 * 60 * 60 * 1000;
 
-/// The longest reason. It is a sentence, and each verdict repeats it.
+/// Maximum length of a reason. It should be one sentence, because every verdict repeats it.
 const REASON_CHARS_MAX: usize = 300;
 
 impl Annotations {
-    /// Reads the annotations of the policy `id`. `at` is its place in the bundle.
+    /// Parses the annotations of policy `id`. `at` is its location in the bundle.
     pub fn parse(policy: &Policy, id: &str, at: &str) -> (Self, Vec<Fault>) {
         let mut said = Self::default();
         let mut faults = Vec::new();
@@ -72,7 +71,7 @@ impl Annotations {
                 "id" | "description" => {}
                 "reason" => match reason(value) {
                     Some(reason) => said.reason = Some(reason),
-                    None => malformed("reason", "say why in 1 to 300 characters on one line"),
+                    None => malformed("reason", "use a single line of 1 to 300 characters"),
                 },
                 "risk" => match risk(value) {
                     Some(risk) => said.risk = Some(risk),
@@ -94,21 +93,21 @@ impl Annotations {
                     None => malformed(
                         "deputies",
                         "use a list such as `principal:bob from 2026-08-01T00:00:00+02:00 until \
-                         2026-08-15T00:00:00+02:00`, the earlier time first",
+                         2026-08-15T00:00:00+02:00`, with the start before the end",
                     ),
                 },
                 "escalate" => match list(value, escalation) {
                     Some(deputies) => said.escalate = Some(deputies),
                     None => malformed(
                         "escalate",
-                        "use a list such as `grant:team.leads after 50%`, with shares from 1% to 99%",
+                        "use a list such as `grant:team.leads after 50%`, with percentages from 1% to 99%",
                     ),
                 },
                 "expires" => match expires(value) {
                     Some(ms) => said.expires_after_ms = Some(ms),
                     None => malformed(
                         "expires",
-                        "use a time up to 90 days, such as `30m`, `24h` or `7d`",
+                        "use a duration of up to 90 days, such as `30m`, `24h` or `7d`",
                     ),
                 },
                 "editAndApprove" => match value.parse() {
@@ -141,13 +140,13 @@ impl Annotations {
         (said, faults)
     }
 
-    /// The deputies for a period, and the people to whom a step is escalated.
+    /// Returns the time-limited deputies and the escalation approvers.
     pub(crate) fn all_deputies(&self) -> impl Iterator<Item = &Deputy> {
         self.deputies.iter().chain(&self.escalate).flatten()
     }
 }
 
-/// True if that many different people can be eligible. Any number of people may hold a grant.
+/// Returns whether `quorum` distinct approvers can be eligible. Any number of users may hold a grant.
 pub(crate) fn can_reach(quorum: u32, eligible: &BTreeSet<Eligible>) -> bool {
     let named = u32::try_from(eligible.len()).unwrap_or(u32::MAX);
     named >= quorum
@@ -191,7 +190,8 @@ fn eligible(text: &str) -> Option<Eligible> {
     }
 }
 
-/// Times carry their offset. The rules of a named zone may change, and replay would then decide otherwise.
+/// Parses a deputy. Times must have a UTC offset, because the rules of a named zone may change and replay would
+/// then decide differently.
 fn deputy(text: &str) -> Option<Deputy> {
     let words: Vec<_> = text.split_whitespace().collect();
     let (who, from, until) = match *words.as_slice() {
@@ -238,7 +238,7 @@ fn expires(text: &str) -> Option<u64> {
     (1..=EXPIRES_MS_MAX).contains(&ms).then_some(ms)
 }
 
-/// Plain digits: no sign, no leading zero.
+/// Parses plain digits, with no sign or leading zero.
 fn number(text: &str) -> Option<u64> {
     let digits = text.bytes().all(|b| b.is_ascii_digit()) && !text.starts_with('0');
     digits.then(|| text.parse().ok())?

@@ -1,4 +1,4 @@
-//! The approval that a step needs: the strictest combination of what the deciding policies ask for.
+//! The approval that a step needs: the strictest combination of the requirements of the deciding policies.
 
 use std::collections::BTreeSet;
 
@@ -9,34 +9,33 @@ use contracts::{
 
 use crate::annotations::{Annotations, can_reach};
 
-/// The grant that makes a voter eligible if no policy names approvers.
+/// The grant that makes a voter eligible if no policy specifies approvers.
 pub const APPROVE_GRANT: &str = "execution.approve";
 
-/// The time that a step waits for votes if no policy sets one: one working day and a night.
+/// The default lifetime of an approval request: 24 hours, which covers a working day and a night.
 pub const EXPIRES_AFTER_MS: u64 = 24 * 60 * 60 * 1000;
 
-/// The most periods of deputies in one rule. Overlapping periods multiply with each policy, and every verdict
+/// Maximum number of deputy periods in one rule. Overlapping periods multiply with each policy, and every verdict
 /// repeats them.
 const DEPUTIES_MAX: usize = 256;
 
-/// The deciding policies ask for an approval that nobody can give.
+/// The reason why the approval required by the deciding policies can never be given.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Impossible {
-    #[error(
-        "the deciding policies name approvers that have nobody in common; let their `@approvers` overlap"
-    )]
+    #[error("the deciding policies have no approvers in common; make their `@approvers` overlap")]
     NobodyInCommon,
     #[error(
-        "{quorum} approvals are needed, but only {named} of the named approvers may vote, the requester not counted"
+        "{quorum} approvals are required, but only {named} of the listed approvers can vote, excluding the \
+         requester"
     )]
     TooFew { quorum: u32, named: usize },
     #[error(
-        "the deciding policies give deputies more than {DEPUTIES_MAX} periods; name a grant, or join periods"
+        "the deciding policies define more than {DEPUTIES_MAX} deputy periods; use a grant, or merge periods"
     )]
     TooManyDeputies,
 }
 
-/// The approval rule that holds if no policy sets another.
+/// Returns the default approval rule, used if no policy sets one.
 pub fn standard(tier: RiskTier) -> ApprovalRule {
     ApprovalRule {
         quorum: 1,
@@ -48,8 +47,8 @@ pub fn standard(tier: RiskTier) -> ApprovalRule {
     }
 }
 
-/// Combines the largest quorum, the approvers that every policy accepts, and the shortest time. A deputy
-/// may vote only at times at which every policy that names approvers accepts them.
+/// Combines the largest quorum, the approvers that every policy accepts, and the shortest expiry. A deputy may vote
+/// only while every policy that specifies approvers accepts them.
 pub(crate) fn strictest<'a>(
     deciding: impl Iterator<Item = &'a Annotations>,
     tier: RiskTier,
@@ -60,7 +59,7 @@ pub(crate) fn strictest<'a>(
     let mut expires_after_ms: Option<u64> = None;
     let mut may_edit: Option<bool> = None;
     for said in deciding {
-        // One policy may allow it, and any other may veto that.
+        // One policy can allow editing, and any other can veto it.
         may_edit = may_edit.into_iter().chain(said.edit_and_approve).min();
         rule.quorum = rule.quorum.max(said.quorum.unwrap_or(1));
         if let Some(approvers) = &said.approvers {
@@ -116,7 +115,7 @@ fn is_approver(voter: &Deputy) -> bool {
     *voter == Deputy::always(voter.who.clone())
 }
 
-/// The voters whom both sets accept, each for the time in which both do.
+/// Returns the voters in both sets, each for the intersection of their periods.
 fn common(voters: &BTreeSet<Deputy>, others: &BTreeSet<Deputy>) -> BTreeSet<Deputy> {
     let pairs = voters.iter().flat_map(|one| {
         let same = others.iter().filter(|other| other.who == one.who);

@@ -1,8 +1,8 @@
-//! Bounds of a bundle that somebody sends, checked before Cedar reads it: Cedar's form of a text
-//! may be thousands of times as large.
+//! Size limits for a submitted bundle. They are checked before Cedar parses it, because Cedar's representation can
+//! be thousands of times larger than the source.
 //!
-//! A recorded bundle was within the bounds of its time, and is loaded whatever the bounds are now.
-//! Therefore none of these checks is in the engine, and a verdict never changes.
+//! A recorded bundle met the limits of its time and is always loaded, regardless of the current limits. These
+//! checks are therefore kept out of the engine, so that verdicts never change.
 
 use contracts::bundle::{Bundle, BundleFinding};
 
@@ -12,24 +12,24 @@ use crate::{
     nesting::{self, Size},
 };
 
-/// The most bytes of all texts together.
+/// Maximum combined size of all source text, in bytes.
 const BYTES_MAX: usize = 1024 * 1024;
 
-/// The most policies in all files together.
+/// Maximum number of policies across all files.
 const POLICIES_MAX: usize = 1_000;
 
-/// The most items that commas separate in a schema. If each type in a list is in a list of others,
-/// Cedar keeps every pair.
+/// Maximum number of comma-separated items in a schema. If every type in a list is a member of a list of other
+/// types, Cedar stores every pair.
 const SCHEMA_ITEMS_MAX: usize = 2_000;
 
-/// The longest text in quotes: a hundred approvers, each of whom appears in every verdict.
+/// Maximum size of a string literal: enough for 100 approvers, each of whom appears in every verdict.
 const TEXT_BYTES_MAX: usize = 8 * 1024;
 
-/// The most checks of operators. Cedar checks each operator for each pair of types that an action
-/// applies to, and may report a fault each time. The shipped bundle takes some thousand checks.
+/// Maximum number of operator checks. Cedar checks each operator for each pair of types that an action applies to,
+/// and may report an error each time. The shipped bundle needs a few thousand checks.
 const CHECKS_MAX: usize = 1_000_000;
 
-/// A finding for each bound that the bundle exceeds.
+/// Returns a finding for each limit that the bundle exceeds.
 pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
     let texts = bundle.policies.values().chain([&bundle.schema]);
     let bytes: usize = texts.map(String::len).sum();
@@ -41,7 +41,7 @@ pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
     for (file, text) in &bundle.policies {
         let size = nesting::size_of_policies(text);
         if size.longest_text > TEXT_BYTES_MAX {
-            let fault = too_much("bytes in one pair of quotes", TEXT_BYTES_MAX);
+            let fault = too_much("bytes in one string literal", TEXT_BYTES_MAX);
             findings.push(fault.at(policy_path(file)));
         }
         policies.statements += size.statements;
@@ -51,12 +51,13 @@ pub fn findings(bundle: &Bundle) -> Vec<BundleFinding> {
         findings.push(too_much("policies", POLICIES_MAX).at("/policies"));
     }
     if nesting::size_of_schema(&bundle.schema).commas > SCHEMA_ITEMS_MAX {
-        let what = "names and members that commas part";
+        let what = "comma-separated names and fields";
         findings.push(too_much(what, SCHEMA_ITEMS_MAX).at("/schema"));
     }
-    // Cedar may read the schema only if nothing was found so far.
+    // Let Cedar parse the schema only if no other limit was exceeded.
     if findings.is_empty() && policies.signs.saturating_mul(pairs(bundle)) > CHECKS_MAX {
-        let what = "operators, for each pair of types that the schema's actions apply to";
+        let what =
+            "operators, counted once for each pair of types that the schema's actions apply to";
         findings.push(too_much(what, CHECKS_MAX).at("/policies"));
     }
     findings
@@ -66,8 +67,8 @@ fn too_much(what: &'static str, max: usize) -> Fault {
     Fault::TooMuch { what, max }
 }
 
-/// The number of pairs of a principal's type and a resource's type, over all actions. A faulty
-/// schema counts as having none, and the engine reports it.
+/// Returns the number of principal and resource type pairs across all actions. An invalid schema counts as zero,
+/// and the engine reports it.
 fn pairs(bundle: &Bundle) -> usize {
     let Ok(schema) = load::schema(bundle) else {
         return 0;

@@ -1,4 +1,4 @@
-//! Faults of a document in words, by the schema that is published for it.
+//! Validates a document against its published schema and describes each error.
 
 use contracts::{ids::ExecutionId, plan::Finding, time::Timestamp};
 use serde_json::{Map, Value};
@@ -10,14 +10,14 @@ pub const UNKNOWN_MEMBER: &str = "UNKNOWN_MEMBER";
 pub const WRONG_TYPE: &str = "WRONG_TYPE";
 pub const INVALID_VALUE: &str = "INVALID_VALUE";
 
-/// Maximum number of findings in one answer. It is more than anyone corrects before trying again,
-/// and less than a body of a mebibyte could cause.
+/// Maximum number of findings in one response. It is more than anyone fixes before retrying, and fewer than a 1 MiB
+/// body could cause.
 pub const FINDINGS_MAX: usize = 100;
 
-/// The longest path or message in a finding. A name that was sent may be very long.
+/// Maximum length of a finding's path or message. A submitted field name may be very long.
 const FINDING_CHARS_MAX: usize = 256;
 
-/// Every fault of `input`, sorted, each at its place.
+/// Returns every error in `input` with its path, sorted.
 pub fn faults(schema: &Value, input: &Value) -> Vec<Finding> {
     let mut findings = ill_formatted(schema, input);
     match super::faults(schema, input) {
@@ -43,8 +43,7 @@ fn explained(schema: &Value, input: &Value, fault: Fault) -> Vec<Finding> {
         ("required" | "additionalProperties", Some(described), Some(Value::Object(found))) => {
             members(described, &fault, found)
         }
-        // An optional member may be null or valid. If it is neither, only the faults of its value
-        // are reported.
+        // An optional field may be null or valid. If it is neither, report only the errors in its value.
         ("anyOf", Some(described), Some(found)) => within(described, schema, found, &fault.path),
         ("oneOf", Some(described), Some(found)) if !variants(described).is_empty() => {
             let variants = variants(described);
@@ -70,7 +69,7 @@ fn explained(schema: &Value, input: &Value, fault: Fault) -> Vec<Finding> {
     }
 }
 
-/// The errors of a value at `path`, according to one part of the schema.
+/// Validates the value at `path` against one subschema.
 fn within(part: &Value, whole: &Value, value: &Value, path: &str) -> Vec<Finding> {
     let findings = faults(&with_definitions(part, whole), value).into_iter();
     findings
@@ -81,7 +80,7 @@ fn within(part: &Value, whole: &Value, value: &Value, path: &str) -> Vec<Finding
         .collect()
 }
 
-/// The alternatives of a `oneOf` by tag, if each is an object whose only field is its tag.
+/// Returns the alternatives of a `oneOf` by tag, if each is an object whose only field is its tag.
 fn variants(schema: &Value) -> Vec<(&str, &Value)> {
     let choices = schema.get("oneOf").and_then(Value::as_array);
     let variants = choices.into_iter().flatten().map(|choice| {
@@ -94,7 +93,7 @@ fn variants(schema: &Value) -> Vec<(&str, &Value)> {
     variants.collect::<Option<_>>().unwrap_or_default()
 }
 
-/// The texts that a choice accepts. Texts without a description of their own share one choice.
+/// Returns the strings that an alternative accepts. Strings without their own description share one alternative.
 fn named(choice: &Value) -> impl Iterator<Item = &str> {
     let several = choice.get("enum").and_then(Value::as_array);
     let several = several.into_iter().flatten();
@@ -109,7 +108,7 @@ fn with_definitions(part: &Value, whole: &Value) -> Value {
     alone
 }
 
-/// Returns one finding for each missing or unknown member, at the place where it is or would be.
+/// Returns one finding for each missing or unknown field, at that field's path.
 fn members(described: &Value, fault: &Fault, found: &Map<String, Value>) -> Vec<Finding> {
     if fault.keyword == "required" {
         let required = described.get("required").and_then(Value::as_array);
@@ -141,7 +140,7 @@ fn members(described: &Value, fault: &Fault, found: &Map<String, Value>) -> Vec<
         .collect()
 }
 
-/// The part of `root` that describes a place in the input, references followed.
+/// Returns the subschema of `root` for a path in the input, following references.
 fn described<'a>(root: &'a Value, pointer: &str) -> Option<&'a Value> {
     super::tokens(pointer)
         .try_fold(root, |schema, token| {
@@ -155,10 +154,9 @@ fn described<'a>(root: &'a Value, pointer: &str) -> Option<&'a Value> {
 }
 
 fn resolved<'a>(root: &'a Value, schema: &'a Value) -> Option<&'a Value> {
-    // An optional member is written as its schema or null.
+    // An optional field is written as `anyOf` its schema or null.
     let schema = match schema.get("anyOf").and_then(Value::as_array) {
-        // A value with several possible schemas is described by the first one that is a reference
-        // or optional itself.
+        // If there are several alternatives, use the first one that is a reference or is itself optional.
         Some(choices) => choices.iter().find_map(|choice| {
             let nested = choice.get("anyOf").map(|_| choice);
             let named = choice.get("$ref").map(|_| choice);
@@ -172,7 +170,7 @@ fn resolved<'a>(root: &'a Value, schema: &'a Value) -> Option<&'a Value> {
     }
 }
 
-/// Checks two formats, because JSON Schema treats formats as mere descriptions.
+/// Validates the `uuid` and `date-time` formats, which JSON Schema treats only as annotations.
 fn ill_formatted(schema: &Value, input: &Value) -> Vec<Finding> {
     let properties = schema.get("properties").and_then(Value::as_object);
     let mut findings = Vec::new();
@@ -214,16 +212,15 @@ fn clipped(mut text: String) -> String {
     text
 }
 
-/// The message about an unknown name.
+/// Returns the error message for an unknown field name.
 pub fn unknown<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     match nearest(name, known) {
-        Some(nearest) => format!("there is no such member; did you mean `{nearest}`?"),
-        None => "there is no such member".to_owned(),
+        Some(nearest) => format!("unknown field; did you mean `{nearest}`?"),
+        None => "unknown field".to_owned(),
     }
 }
 
-/// Finds a known name that `name` may be a slip of: with one letter more, less, changed or swapped
-/// with the next. Upper and lower case are the same.
+/// Finds a known name that `name` may be a typo of: one letter added, removed, changed or transposed. Ignores case.
 pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let plain = |text: &str| -> Vec<char> {
         let letters = text.chars().filter(|c| !matches!(c, '-' | '_' | ' '));
@@ -236,7 +233,7 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Opti
 }
 
 fn is_slip(one: &[char], other: &[char]) -> bool {
-    // Names of two letters are all close to each other.
+    // All two-letter names are close to each other.
     if one.len().min(other.len()) < 3 {
         return false;
     }

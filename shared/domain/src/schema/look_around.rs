@@ -1,27 +1,24 @@
-//! Patterns that look around (`(?!…)`, `(?<=…)`) or back (`\1`), as tools write them for addresses,
-//! durations and names.
+//! Patterns with lookaround (`(?!…)`, `(?<=…)`) or backreferences (`\1`), which schema generators emit for
+//! addresses, durations and names.
 //!
-//! Such patterns are matched by trying, which may take very long. Two limits prevent that: a
-//! repeated part looks at few characters each time, and the number of tries depends on the amount
-//! of text.
+//! These patterns require backtracking, which can be very slow. Two limits prevent that: each iteration of a
+//! repeated group may inspect only a few characters, and the backtracking limit depends on the amount of text.
 
 use fancy_regex::Expr;
 use serde_json::{Map, Value};
 
-/// Maximum number of characters that a repeated part may look at: the longest label of a host name
-/// and its surroundings, twice.
+/// Maximum number of characters that one iteration of a repeated group may inspect: twice the longest hostname
+/// label and its delimiters.
 const REPEATED_CHARS_MAX: usize = 160;
 
-/// Number of characters that may be looked at for all texts of one instance together: half a second
-/// at worst.
+/// Maximum number of characters inspected across all strings of one instance: half a second in the worst case.
 const LOOKED_AT_MAX: usize = 1 << 29;
 
-/// Smallest and largest number of times that a match may be tried again, for much and for little
-/// text.
+/// The range of backtracking limits, from large inputs to small ones.
 const TRIES: std::ops::RangeInclusive<usize> = 512..=131_072;
 
-/// Returns whether a pattern of the schema looks around or back. Fails with the reason if a pattern
-/// could take too long.
+/// Returns whether any pattern in the schema uses lookaround or backreferences. Fails if a pattern could be too
+/// slow.
 pub(super) fn are_bounded(schema: &Value) -> Result<bool, String> {
     match schema {
         Value::Array(parts) => any(parts.iter().map(are_bounded)),
@@ -52,7 +49,7 @@ fn is_bounded(pattern: &str) -> Result<bool, String> {
     Ok(looks.is_around)
 }
 
-/// The extent of one match of a part of a pattern.
+/// The maximum length of one match of a subpattern, and whether it uses lookaround.
 #[derive(Clone, Copy)]
 struct Looks {
     chars: usize,
@@ -66,7 +63,7 @@ const ONE: Looks = Looks {
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "the rest is not of the patterns that JSON Schema has"
+    reason = "JSON Schema patterns do not support the remaining syntax"
 )]
 fn look(part: &Expr) -> Result<Looks, &'static str> {
     match part {
@@ -99,8 +96,8 @@ fn look(part: &Expr) -> Result<Looks, &'static str> {
             let once = look(child)?;
             if once.is_around && *hi > 1 && once.chars > REPEATED_CHARS_MAX {
                 return Err(
-                    "looks around, again and again, at more than some characters: repeat what \
-                            is shorter, or look around once",
+                    "repeats a lookaround over too many characters: shorten the repeated group, or move the \
+                     lookaround out of it",
                 );
             }
             Ok(Looks {
@@ -108,12 +105,12 @@ fn look(part: &Expr) -> Result<Looks, &'static str> {
                 ..once
             })
         }
-        _ => Err("has more in it than patterns of JSON Schema have"),
+        _ => Err("uses syntax that JSON Schema patterns do not support"),
     }
 }
 
-/// Returns how often a match may be tried again for this instance. More text allows fewer tries.
-/// There are only a few different results, because each needs a compiled schema of its own.
+/// Returns the backtracking limit for this instance. More text means a lower limit. There are only a few distinct
+/// limits, because each needs its own compiled schema.
 pub(super) fn tries(instance: &Value) -> usize {
     let steps = bytes(instance)
         .max(1)
@@ -123,7 +120,7 @@ pub(super) fn tries(instance: &Value) -> usize {
     (LOOKED_AT_MAX >> (2 * steps)).clamp(*TRIES.start(), *TRIES.end())
 }
 
-/// The size of all texts, including the names of members.
+/// Returns the total size of all strings, including field names.
 fn bytes(instance: &Value) -> usize {
     match instance {
         Value::String(text) => text.len(),

@@ -1,22 +1,22 @@
-//! Finds mistyped fields in a new or edited value. An open schema accepts them, and the tool then
-//! ignores them: `dryrun` in place of `dryRun` turns a preview into a real change.
+//! Finds misspelled fields in a new or edited value. An open schema accepts them, and the tool then ignores them:
+//! `dryrun` instead of `dryRun` turns a preview into a real change.
 
 use contracts::wording::slips;
 use serde_json::{Map, Value};
 
 use super::join;
 
-/// The most pairs of names that are compared for one value.
+/// Maximum number of name comparisons for one value.
 const COMPARISONS_MAX: usize = 10_000;
 
 /// Longer names are not compared.
 const NAME_BYTES_MAX: usize = 64;
 
-/// The most alternatives and referenced schemas that are inspected for one value.
+/// Maximum number of alternatives and referenced schemas inspected for one value.
 const SCHEMAS_MAX: usize = 64;
 
-/// The location of each undeclared field that `edited` adds to `original`, if the schema declares a similar
-/// name that `edited` lacks, together with that name.
+/// Finds the undeclared fields that `edited` adds to `original` and that resemble a declared field missing from
+/// `edited`. Returns each field's path and the declared name.
 pub fn fields<'a>(schema: &'a Value, original: &Value, edited: &Value) -> Vec<(String, &'a str)> {
     let mut found = Vec::new();
     let mut comparisons = 0;

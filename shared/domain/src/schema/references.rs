@@ -1,18 +1,18 @@
-//! References of a schema, in all spellings that common tools write. Each leads to a part of the
-//! same schema.
+//! Resolves a schema's references, in all forms that common generators produce. Every reference must point within
+//! the same schema.
 
 use std::{borrow::Cow, collections::HashMap, ptr::from_ref};
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use serde_json::Value;
 
-/// Members whose values are no schemas, whatever they look like.
+/// Keywords whose values are data, even if they look like schemas.
 const DATA: [&str; 4] = ["const", "default", "enum", "examples"];
 
-/// The depth to which schemas are looked through.
+/// Maximum depth to which schemas are traversed.
 const DEPTH_MAX: usize = 512;
 
-/// Characters that must be encoded in a reference, although tools often write them as they are.
+/// Characters that must be percent-encoded in a reference, although generators often leave them unencoded.
 const ENCODED: &AsciiSet = &CONTROLS
     .add(b' ')
     .add(b'"')
@@ -27,13 +27,13 @@ const ENCODED: &AsciiSet = &CONTROLS
     .add(b'|')
     .add(b'}');
 
-/// The named parts of a schema, and the whole that each part belongs to.
+/// An index of a schema's named subschemas, and of the schema resource that each subschema belongs to.
 pub(super) struct References<'s> {
-    /// Parts by their `$id`.
+    /// Subschemas by `$id`.
     wholes: HashMap<&'s str, &'s Value>,
-    /// Parts by their whole and their `$anchor`.
+    /// Subschemas by enclosing resource and `$anchor`.
     anchors: HashMap<(*const Value, &'s str), &'s Value>,
-    /// The nearest part around each that has an `$id`.
+    /// For each subschema, the nearest enclosing schema with an `$id`.
     around: HashMap<*const Value, &'s Value>,
 }
 
@@ -56,7 +56,7 @@ impl<'s> References<'s> {
     ) -> Result<(), String> {
         if depth > DEPTH_MAX {
             return Err(format!(
-                "more than {DEPTH_MAX} parts of it are in each other"
+                "the schema is nested more than {DEPTH_MAX} levels deep"
             ));
         }
         match part {
@@ -70,7 +70,7 @@ impl<'s> References<'s> {
                 let mut whole = whole;
                 if let Some(id) = text("$id") {
                     match id.strip_prefix('#') {
-                        // Draft 7 writes an anchor like this.
+                        // Draft 7 writes anchors in this form.
                         Some(anchor) if !anchor.is_empty() => self.anchor(whole, anchor, part)?,
                         Some(_) | None => {
                             whole = part;
@@ -100,7 +100,7 @@ impl<'s> References<'s> {
         one_only(name, other, part)
     }
 
-    /// The part that a reference within `from` leads to.
+    /// Resolves a reference that appears in `from`.
     pub fn resolve(&self, from: &Value, reference: &str) -> Option<&'s Value> {
         let (id, fragment) = reference.split_once('#').unwrap_or((reference, ""));
         let whole = if id.is_empty() {
@@ -120,17 +120,17 @@ impl<'s> References<'s> {
     }
 }
 
-/// Refuses two different parts with the same name, because a reference could lead to either.
+/// Rejects two different subschemas with the same name, which would make references ambiguous.
 fn one_only(name: &str, other: Option<&Value>, part: &Value) -> Result<(), String> {
     if other.is_none_or(|other| other == part) {
         return Ok(());
     }
     let name: String = name.chars().take(100).collect();
-    Err(format!("two different parts of it are called `{name}`"))
+    Err(format!("two different subschemas are named `{name}`"))
 }
 
-/// Returns the schema with its references encoded. Generators put the names of types into them as
-/// they are, such as `#/definitions/List<Item>`.
+/// Returns the schema with its references percent-encoded. Generators embed type names verbatim, as in
+/// `#/definitions/List<Item>`.
 pub(super) fn spelt(schema: &Value) -> Cow<'_, Value> {
     if !has_unspelt(schema) {
         return Cow::Borrowed(schema);

@@ -1,5 +1,5 @@
-//! Converts an event for readers outside the control plane: a complete `CloudEvent` in JSON, with
-//! the attributes that the log keeps only in the subject and the stream.
+//! Converts an event for external consumers into a complete JSON `CloudEvent`, including the attributes that the
+//! log stores only in the subject and the stream.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +19,14 @@ use super::{Payloads, masked, payload};
 /// The reason why an event cannot be converted. No stored event is known to fail.
 #[derive(Debug, thiserror::Error)]
 pub enum NoCloudEvent {
-    #[error("it is no CloudEvent")]
+    #[error("the event is not a valid CloudEvent")]
     Attributes(#[from] EventBuilderError),
-    #[error("it has no JSON")]
+    #[error("the event cannot be encoded as JSON")]
     Json(#[from] serde_json::Error),
 }
 
-/// An event in the JSON format of CloudEvents: attributes, data, and then extensions by name. The SDK itself
-/// keeps extensions in no order.
+/// Returns an event in the CloudEvents JSON format: attributes, data, and then extensions sorted by name. The SDK
+/// does not order extensions.
 pub fn cloud_event_json(
     position: Position,
     recorded: &Recorded,
@@ -45,11 +45,11 @@ pub fn cloud_event_json(
     Ok(Value::Object(members))
 }
 
-/// Number of digits of the largest sequence. The extension `sequence` is compared as a text.
+/// Number of digits in the largest sequence. The `sequence` extension is compared as a string.
 const SEQUENCE_DIGITS: usize = 20;
 
-/// Converts an event. All extension attributes are texts except `masked`, which marks that members
-/// of `data` were left out.
+/// Converts an event. All extension attributes are strings except `masked`, which indicates that fields of `data`
+/// were omitted.
 pub fn cloud_event(
     position: Position,
     recorded: &Recorded,
