@@ -1,10 +1,10 @@
-//! Two reports side by side.
+//! Compares two benchmark reports.
 
 use serde::Serialize;
 
 use crate::report::Report;
 
-/// A figure of both reports.
+/// One figure from both reports.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Compared {
@@ -14,7 +14,7 @@ pub struct Compared {
     pub ratio: f64,
 }
 
-/// The name of a figure, and how to read it from a report.
+/// The name of a figure and a function that reads it from a report.
 type Named = (&'static str, fn(&Report) -> Option<f64>);
 
 const FIGURES: [Named; 12] = [
@@ -38,7 +38,7 @@ const FIGURES: [Named; 12] = [
     }),
 ];
 
-/// The figures that both reports have.
+/// Compares the figures that are present in both reports.
 pub fn figures(before: &Report, after: &Report) -> Vec<Compared> {
     let both = FIGURES.iter().filter_map(|(figure, of)| {
         let (before, after) = (of(before)?, of(after)?);
@@ -52,12 +52,12 @@ pub fn figures(before: &Report, after: &Report) -> Vec<Compared> {
     both.collect()
 }
 
-/// True if both were measured under the same conditions.
+/// Returns true if both reports were measured under the same conditions.
 pub fn is_fair(before: &Report, after: &Report) -> bool {
     conditions(before) == conditions(after)
 }
 
-/// The conditions that have to be equal for a fair comparison.
+/// Returns the conditions that must match for a fair comparison.
 fn conditions(report: &Report) -> impl PartialEq {
     let it = &report.conditions;
     let chosen = (it.concurrency, it.rate, it.plan, it.size, it.through);

@@ -1,13 +1,14 @@
-//! The benchmark: what an execution takes, beside the bare traffic of the same messages without any work of
-//! the services. Every figure can therefore be read as a ratio.
+//! The benchmark. It compares the cost of an execution with a baseline (the floor): the same broker messages
+//! without any service logic. Every figure can therefore be read as a ratio.
 //!
-//! `controlplane bench` brings up what is measured, and submits. It can be built without this crate.
+//! `controlplane bench` starts the processes under test and submits the load. The CLI can be built without this
+//! crate.
 //!
-//! * [`traffic`]: the bare traffic, by the pattern of one execution ([`pattern`])
-//! * [`process`]: the processes that it consists of, and the orders that the first of them takes
-//! * [`plan`], [`worker`]: the steps of the measured executions, and the worker that may run them
-//! * [`timings`], [`usage`]: what was measured: times, and CPU and memory of the processes
-//! * [`report`]: the figures; [`table`]: the figures as text; [`compare`]: two reports side by side
+//! * [`traffic`]: the baseline traffic, modeled on one execution ([`pattern`])
+//! * [`process`]: the baseline processes, and the commands that the load generator accepts
+//! * [`plan`], [`worker`]: the steps of the measured executions, and the optional worker that runs them
+//! * [`timings`], [`usage`]: the measurements of time, CPU and memory
+//! * [`report`]: the figures; [`table`]: text output; [`compare`]: compares two reports
 
 pub mod compare;
 pub mod pattern;

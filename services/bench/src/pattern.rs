@@ -1,10 +1,10 @@
-//! The events that the bare traffic sends, and the processes that it consists of.
+//! The events that the baseline sends, and the roles of its processes.
 
 use contracts::event::EventName;
 use journal::stored::Raw;
 use serde::{Deserialize, Serialize};
 
-/// The role of a process. It has the same traffic as the service of that name.
+/// The role of a baseline process. It generates the same traffic as the service of the same name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
     Intake,
@@ -12,7 +12,7 @@ pub enum Part {
     Verifier,
     Executor,
     Projector,
-    /// Answers calls.
+    /// Responds to calls.
     Worker,
 }
 
@@ -38,15 +38,15 @@ impl Part {
     }
 }
 
-/// The stored events of one execution. All generated executions have events of the same size.
+/// The stored events of one execution. Every generated execution has events of the same sizes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Pattern {
     pub streams: u8,
-    /// True if a call is made between the start and the end of a step.
+    /// True if each step calls a worker between its start and its completion.
     pub calls: bool,
-    /// True if appends are gathered into one commit, as in a log where each append is fsynced.
+    /// True if appends are batched into group commits, as in a log that fsyncs every append.
     pub grouped: bool,
-    /// True if the state of acknowledgements is kept in memory, on one server only.
+    /// True if consumer state is kept in memory on a single server.
     pub state_in_memory: bool,
     pub events: Vec<PatternEvent>,
 }
@@ -75,7 +75,7 @@ mod as_text {
 
     #[expect(
         clippy::trivially_copy_pass_by_ref,
-        reason = "the signature that serde calls"
+        reason = "serde requires this signature"
     )]
     pub fn serialize<S: Serializer>(name: &EventName, to: S) -> Result<S::Ok, S::Error> {
         to.collect_str(name)
@@ -83,16 +83,16 @@ mod as_text {
 
     pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<EventName, D::Error> {
         let text = String::deserialize(from)?;
-        EventName::parse(&text).ok_or_else(|| D::Error::custom("an event that is not known"))
+        EventName::parse(&text).ok_or_else(|| D::Error::custom("unknown event name"))
     }
 }
 
-/// The place where the broker keeps the acknowledgements of the bare traffic's durable consumers.
+/// Where the broker stores the acknowledgments of the baseline's durable consumers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ConsumerState {
-    /// On disk, in as many copies as the stream
+    /// On disk, with as many replicas as the stream
     File,
-    /// In the memory of one server
+    /// In memory on a single server
     Memory,
 }

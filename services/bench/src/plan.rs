@@ -3,7 +3,7 @@
 use contracts::{canonical::Digest, ids::WorkspaceId};
 use serde_json::{Value, json};
 
-/// The name under which the worker serves.
+/// The entry point that the worker serves.
 pub const ENTRY_POINT: &str = "bench-echo";
 
 const SKILL: &str = "bench.echo";
@@ -12,10 +12,10 @@ const SKILL: &str = "bench.echo";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::Args, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Size {
-    /// Steps of each execution
+    /// Number of steps per execution
     #[arg(long, default_value_t = Self::default().steps, value_parser = clap::value_parser!(u16).range(1..=256))]
     pub steps: u16,
-    /// KiB that are added to the input and the output of each step; an intent has at most 1 MiB
+    /// KiB of padding added to each step's input and output; an intent is limited to 1 MiB
     #[arg(long, value_name = "KIB", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..1024))]
     pub payload_kib: u16,
 }
@@ -34,9 +34,9 @@ impl Default for Size {
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Width {
-    /// One after the other
+    /// Run the steps one after another
     Sequence,
-    /// All at once
+    /// Run all steps concurrently
     Parallel,
 }
 
@@ -45,13 +45,13 @@ pub enum Width {
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Through {
-    /// The executor itself
+    /// Run the steps in the executor
     Builtin,
-    /// A worker process over NATS
+    /// Run the steps in a worker process, over NATS
     Nats,
 }
 
-/// The input of every submission.
+/// Returns the request body used for every submission.
 pub fn body(workspace: &WorkspaceId, size: Size, width: Width, through: Through) -> Value {
     let action = match through {
         Through::Builtin => "core.echo/echo".to_owned(),
@@ -77,12 +77,12 @@ pub fn body(workspace: &WorkspaceId, size: Size, width: Width, through: Through)
     })
 }
 
-/// The digest of the skill's only file.
+/// Returns the digest of the skill's only file.
 pub fn artifact() -> String {
     format!("sha256:{}", Digest::of(SKILL.as_bytes()))
 }
 
-/// The manifest of the skill that the worker serves, not yet signed.
+/// Returns the unsigned manifest of the skill that the worker serves.
 pub fn manifest(publisher: &str, provenance: &str) -> Value {
     let message = json!({
         "type": "object",

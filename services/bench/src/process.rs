@@ -1,5 +1,5 @@
-//! The processes of the bare traffic. The first takes orders on its standard input and answers on its standard
-//! output, one line each.
+//! The baseline processes. The load generator reads commands on standard input and writes results to standard
+//! output, one per line.
 
 use std::{
     fs,
@@ -24,12 +24,12 @@ use crate::{
     traffic::{Generated, Traffic},
 };
 
-/// Appends in a measurement of the raw rate: enough for about a second. More than [`RAW_IN_FLIGHT`]
-/// at once would not help.
+/// The number of appends used to measure the raw rate: about one second's worth. More than [`RAW_IN_FLIGHT`]
+/// concurrent appends would not raise the rate.
 const RAW_APPENDS: usize = 20_000;
 const RAW_IN_FLIGHT: usize = 512;
 
-/// The line that a process prints once it receives messages.
+/// The line that a process prints once it is ready to receive messages.
 pub const READY: &str = "ready";
 
 #[derive(Debug, clap::Args)]
@@ -42,10 +42,10 @@ pub struct PartArgs {
 
 fn part_of(text: &str) -> Result<Part, String> {
     let known = Part::ALL.into_iter().find(|part| part.as_str() == text);
-    known.ok_or_else(|| "no such part".to_owned())
+    known.ok_or_else(|| "unknown part".to_owned())
 }
 
-/// Orders to the intake part, one a line on its standard input.
+/// A command for the intake process, sent as one line on its standard input.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 enum Order {
     Generate { number: usize, at_once: usize },
@@ -56,10 +56,10 @@ fn new_id() -> ExecutionId {
     System.execution_id()
 }
 
-/// Runs one process of the bare traffic.
+/// Runs one baseline process.
 pub async fn run(args: PartArgs) -> anyhow::Result<()> {
-    let failed = |error: anyhow::Error| anyhow!("the bare traffic does not go on: {error}");
-    let pattern = fs::read(&args.pattern).context("cannot read the pattern")?;
+    let failed = |error: anyhow::Error| anyhow!("the baseline process failed: {error}");
+    let pattern = fs::read(&args.pattern).context("cannot read the traffic pattern")?;
     let pattern: Pattern = serde_json::from_slice(&pattern)?;
     let traffic = Traffic::connect(&args.url, args.part, pattern).await;
     let traffic = traffic.map_err(failed)?;
@@ -89,12 +89,12 @@ pub async fn run(args: PartArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Prints a line. Nobody reads it any more if the process that asked has ended.
+/// Prints a line. Ignores errors, because the parent process may have exited.
 pub fn say(line: &str) {
     let _ = writeln!(io::stdout().lock(), "{line}");
 }
 
-/// The command line of one process.
+/// Returns the command that starts one baseline process.
 pub fn command(part: Part, url: &str, pattern: &Path) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap_or_default());
     command
@@ -103,27 +103,30 @@ pub fn command(part: Part, url: &str, pattern: &Path) -> Command {
     command
 }
 
-/// The process that begins the executions of the bare traffic.
+/// The load generator: the process that starts the baseline's executions.
 pub struct Generator {
-    // Dropping the handle ends the process.
+    // Dropping the handle kills the process.
     _process: Child,
     orders: ChildStdin,
     answers: Lines<BufReader<ChildStdout>>,
 }
 
 impl Generator {
-    /// Starts the process, and waits until it takes orders.
+    /// Starts the process and waits until it accepts commands.
     pub async fn start(mut command: Command) -> anyhow::Result<Self> {
         command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true);
-        let mut process = command.spawn().context("cannot start the bare traffic")?;
+        let mut process = command
+            .spawn()
+            .context("cannot start the baseline load generator")?;
         let (orders, answers) = (process.stdin.take(), process.stdout.take());
         let mut generator = Self {
             _process: process,
-            orders: orders.context("a pipe is missing")?,
-            answers: BufReader::new(answers.context("a pipe is missing")?).lines(),
+            orders: orders.context("the load generator has no stdin pipe")?,
+            answers: BufReader::new(answers.context("the load generator has no stdout pipe")?)
+                .lines(),
         };
         generator.answer().await?;
         Ok(generator)
@@ -139,7 +142,7 @@ impl Generator {
         })
     }
 
-    /// Measures the appends a second when no append waits for another.
+    /// Measures appends per second when appends do not wait for each other.
     pub async fn append_only(&mut self) -> anyhow::Result<f64> {
         let order = Order::AppendOnly {
             number: RAW_APPENDS,
@@ -155,13 +158,13 @@ impl Generator {
         let mut line = serde_json::to_string(&order)?;
         line.push('\n');
         let sent = self.orders.write_all(line.as_bytes()).await;
-        sent.context("the bare traffic has ended")?;
+        sent.context("the baseline load generator has exited")?;
         let answer = self.answer().await?;
         Ok(serde_json::from_str(&answer)?)
     }
 
     async fn answer(&mut self) -> anyhow::Result<String> {
         let line = self.answers.next_line().await?;
-        line.context("the bare traffic has ended")
+        line.context("the baseline load generator has exited")
     }
 }

@@ -1,7 +1,7 @@
-//! `user add|list|rotate|revoke`: the principals that may use the API. The commands write the file
-//! that intake and projector read, and read again when it changes.
+//! `user add|list|rotate|revoke`: manages the principals that may use the API. These commands edit the principals
+//! file, which intake and the projector reload when it changes.
 //!
-//! * [`missing`]: approvers that policies ask for, but that do not exist
+//! * [`missing`]: finds approvers that policies require but that do not exist
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,40 +35,40 @@ pub mod missing;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Let someone in, and print the token: it is shown once
+    /// Add a user and print its token, which is shown only once
     Add {
         id: PrincipalId,
         #[command(flatten)]
         place: Place,
-        /// An agent can hold no vote, whatever its roles say
+        /// Type of principal; an agent can never vote, regardless of its roles
         #[arg(long = "type", value_enum, default_value_t, value_name = "TYPE")]
         kind: Kind,
-        /// What it may do, by who usually does it; may be repeated
+        /// Role to assign, which is a predefined set of grants; may be repeated
         #[arg(long = "role", value_name = "ROLE", required_unless_present = "grants")]
         roles: Vec<Role>,
-        /// One grant, such as `act-as`, or one that only policies name, such as `team.finance`; may
+        /// Individual grant, such as `act-as`, or a custom one used only by policies, such as `team.finance`; may
         /// be repeated
         #[arg(long = "grant", value_name = "GRANT")]
         grants: Vec<GivenGrant>,
-        /// After this instant the token is refused
+        /// Time after which the token is rejected
         #[arg(long, value_name = "INSTANT")]
         expires: Option<Timestamp>,
     },
-    /// Who may ask, and for what
+    /// List users and their permissions
     List {
         #[command(flatten)]
         place: Place,
     },
-    /// Give a new token; the earlier ones are refused after a while
+    /// Issue a new token; earlier tokens expire after an overlap period
     Rotate {
         id: PrincipalId,
         #[command(flatten)]
         place: Place,
-        /// How many minutes both are good
+        /// Number of minutes during which both the old and new tokens are valid
         #[arg(long, default_value_t = 60, value_name = "MINUTES")]
         overlap: u32,
     },
-    /// Refuse all its tokens, within a second
+    /// Revoke all of a user's tokens; takes effect within a second
     Revoke {
         id: PrincipalId,
         #[command(flatten)]
@@ -76,13 +76,13 @@ pub enum Command {
     },
 }
 
-/// Which file, and which workspace in it.
+/// Options that select the principals file and a workspace in it.
 #[derive(Debug, clap::Args)]
 pub struct Place {
-    /// The file of principals; the one beside the context where it is left out
+    /// Principals file; defaults to the one next to the context file
     #[arg(long, value_name = "FILE")]
     principals: Option<PathBuf>,
-    /// The context's where it is left out
+    /// Workspace; defaults to the context's workspace
     #[arg(long)]
     workspace: Option<WorkspaceId>,
 }
@@ -94,8 +94,8 @@ impl Place {
         }
         if global.is_logged_in() {
             return Err(Failure::Usage(
-                "who may ask is said where that control plane runs, not here: name the file that its intake and \
-                 projector read with `--principals`"
+                "users of a remote control plane are managed on its host: specify the file that its intake \
+                 and projector read with `--principals`"
                     .to_owned(),
             ));
         }
@@ -135,7 +135,7 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let mut book = Book::open(&place, global)?;
             if book.own(&id).next().is_some() {
                 return Err(Failure::Usage(format!(
-                    "`{id}` is there: give it a new token with `user rotate`, or revoke it first"
+                    "`{id}` already exists: issue a new token with `user rotate`, or revoke it first"
                 )));
             }
             let token = random_text();
@@ -161,7 +161,7 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             };
             if !is_good(&held, now) {
                 return Err(Failure::Unsuccessful(format!(
-                    "`{id}` has expired: revoke it, and add it anew"
+                    "`{id}` has expired: revoke it and add it again"
                 )));
             }
             let token = random_text();
@@ -171,7 +171,7 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             for before in held_before.filter(|it| it.id == id && it.workspace == workspace) {
                 before.not_after = Some(before.not_after.map_or(end, |at| at.min(end)));
             }
-            // Credentials that have expired are of no more use.
+            // Drop the principal's expired credentials.
             book.document
                 .principals
                 .retain(|it| it.id != id || it.workspace != workspace || is_good(it, now));
@@ -181,11 +181,11 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             let renewed = renewed(&book, global, &id, &token)?;
             if !screen.is_json() {
                 if renewed {
-                    screen.line("whoever asks with this context has it already");
+                    screen.line("the current context now uses the new token");
                 }
                 screen.line(&format!(
-                    "its password on the broker is as before: to change it, delete `{}` and write \
-                     the broker's configuration anew",
+                    "the broker password is unchanged: to change it, delete `{}` and regenerate the broker \
+                     configuration",
                     password_file(&book.workspace, &id)
                 ));
             }
@@ -202,9 +202,8 @@ pub fn run(command: Command, global: &Global) -> Result<(), Failure> {
             book.write()?;
             screen.answer(&json!({ "id": id, "revoked": true }), || {
                 format!(
-                    "the tokens of `{id}` are refused, and over NATS it may ask for nothing; its \
-                     broker user stays until the broker's configuration leaves it out, with the \
-                     password file `{}`",
+                    "revoked the tokens of `{id}` and its API access over NATS; its broker user and the \
+                     password file `{}` remain until you remove the user from the broker configuration",
                     password_file(&book.workspace, &id)
                 )
             });
@@ -217,8 +216,8 @@ fn password_file(workspace: &WorkspaceId, id: &PrincipalId) -> String {
     install::password_file(&caller_name(workspace, id))
 }
 
-/// Replaces the principal's token in the context, and in the file from which `up` writes the
-/// context anew. Returns whether there was a token to replace.
+/// Replaces the principal's token in the context and in the credentials file from which `up` regenerates the
+/// context. Returns true if there was a token to replace.
 fn renewed(book: &Book, global: &Global, id: &PrincipalId, token: &str) -> Result<bool, Failure> {
     if book.file != global.beside_context("principals.json") {
         return Ok(false);
@@ -237,7 +236,7 @@ fn renewed(book: &Book, global: &Global, id: &PrincipalId, token: &str) -> Resul
     let kept = global.beside_context(CREDENTIALS);
     let mut any = false;
     if let Ok(bytes) = fs::read(&kept) {
-        let unreadable = || format!("`{}` cannot be read", kept.display());
+        let unreadable = || format!("cannot parse `{}`", kept.display());
         let mut identities = serde_json::from_slice(&bytes).with_context(unreadable)?;
         if renew(&mut identities) {
             let bytes = serde_json::to_vec_pretty(&identities).map_err(anyhow::Error::new)?;
@@ -246,7 +245,7 @@ fn renewed(book: &Book, global: &Global, id: &PrincipalId, token: &str) -> Resul
             any = true;
         }
     }
-    // No control plane is up if no context is there.
+    // The context exists only while the control plane is running.
     if let Ok(mut context) = global.context()
         && context.workspace == book.workspace
         && renew(&mut context.identities)
@@ -261,17 +260,17 @@ fn is_good(held: &Credential, now: Timestamp) -> bool {
     held.not_after.is_none_or(|at| at > now)
 }
 
-/// The file of principals, seen from one workspace.
+/// The principals file, scoped to one workspace.
 struct Book {
     file: PathBuf,
     workspace: WorkspaceId,
     document: Document,
-    /// The lock for a change. Nobody else changes the file meanwhile.
+    /// The lock that prevents concurrent changes to the file.
     _lock: Option<File>,
 }
 
 impl Book {
-    /// Reads the file, and locks it for a change.
+    /// Locks the file for editing and reads it.
     fn open(place: &Place, global: &Global) -> Result<Self, Failure> {
         let lock = lock(&place.file(global)?.with_extension("lock"))?;
         Ok(Self {
@@ -299,7 +298,7 @@ impl Book {
         all.filter(move |held| held.id == *id && held.workspace == self.workspace)
     }
 
-    /// Writes the file. Owner and mode stay, so that the services can still read it.
+    /// Writes the file, preserving its owner and mode so that the services can still read it.
     fn write(&self) -> Result<(), Failure> {
         let before = fs::metadata(&self.file).ok();
         let bytes = serde_json::to_vec_pretty(&self.document).map_err(anyhow::Error::new)?;
@@ -309,7 +308,10 @@ impl Book {
             let kept = fs::set_permissions(&self.file, before.permissions())
                 .and_then(|()| unix::fs::chown(&self.file, Some(before.uid()), Some(before.gid())));
             kept.with_context(|| {
-                format!("cannot give `{}` back to its owner", self.file.display())
+                format!(
+                    "cannot restore the owner and permissions of `{}`",
+                    self.file.display()
+                )
             })?;
         }
         Ok(())
@@ -325,7 +327,7 @@ impl Book {
             .collect();
         let known: Vec<_> = known.into_iter().collect();
         Failure::Unsuccessful(format!(
-            "workspace `{}` has no `{id}`: it has {}",
+            "`{id}` not found in workspace `{}`, which has {}",
             self.workspace,
             if known.is_empty() {
                 "nobody".to_owned()
@@ -347,7 +349,7 @@ fn lock(path: &Path) -> Result<File, Failure> {
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(Failure::Unsuccessful(
-            "another command changes the principals: try again".to_owned(),
+            "another command is modifying the principals file: try again".to_owned(),
         )),
         Err(TryLockError::Error(error)) => {
             Err(anyhow::Error::new(error).context(format!("cannot lock `{shown}`")))?
@@ -358,8 +360,8 @@ fn lock(path: &Path) -> Result<File, Failure> {
 fn tell(screen: Screen, id: &PrincipalId, token: &str) {
     screen.answer(&json!({ "id": id, "token": token }), || {
         format!(
-            "token of `{id}`, shown this once:\n{token}\nover NATS it may ask once the broker's \
-             configuration names it: `controlplane broker-config --principals`, or `up` again"
+            "token for `{id}`, shown only once:\n{token}\nto allow access over NATS, update the broker \
+             configuration with `controlplane broker-config --principals`, or restart `up`"
         )
     });
 }
@@ -397,7 +399,7 @@ fn list(book: &Book, screen: Screen) {
                     ]
                 })
                 .collect();
-            screen.table(&["id", "type", "may", "until"], &rows)
+            screen.table(&["id", "type", "permissions", "expires"], &rows)
         },
     );
 }

@@ -1,5 +1,5 @@
-//! `execution approve|reject`: shows what the vote is about. The vote names what was shown, so that
-//! it counts for nothing else.
+//! `execution approve|reject`: shows a pending step and casts a vote. The vote identifies what was shown, so that
+//! it cannot apply to anything else.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -38,58 +38,55 @@ use crate::{
     trace,
 };
 
-/// The length of a pin that is shown: enough of a digest to tell one build of a skill from another.
+/// The number of pinned digest characters shown: enough to distinguish builds of a skill.
 const PIN_CHARS: usize = 20;
 
 #[derive(Debug, clap::Args)]
 pub struct Approve {
-    /// Its id, as `execution list --status blocked` shows it
+    /// Execution ID, as shown by `execution list --status blocked`
     execution: ExecutionId,
-    /// The step; may be left out where only one waits
+    /// Step to approve; optional if only one step is pending
     step: Option<StepId>,
-    /// Every step of it that waits for your vote
+    /// Approve every step of the execution that is waiting for your vote
     #[arg(long, conflicts_with = "step")]
     all: bool,
-    /// Why, for the record
+    /// Note to record in the audit trail
     #[arg(long, alias = "reason")]
     note: Option<String>,
-    /// Do not ask before voting; needed where nobody can be asked: with `--json`, or without a
-    /// terminal
+    /// Skip the confirmation prompt; required with `--json` or without a terminal
     #[arg(long, short)]
     yes: bool,
 }
 
 #[derive(Debug, clap::Args)]
 pub struct Reject {
-    /// Its id, as `execution list --status blocked` shows it
+    /// Execution ID, as shown by `execution list --status blocked`
     execution: ExecutionId,
-    /// The step; may be left out where only one waits
+    /// Step to reject; optional if only one step is pending
     step: Option<StepId>,
-    /// Why, for the record and for who asked
+    /// Reason for the rejection, recorded in the audit trail and shown to the requester
     #[arg(long, alias = "note", value_parser = said)]
     reason: String,
-    /// Do not ask before voting; needed where nobody can be asked: with `--json`, or without a
-    /// terminal
+    /// Skip the confirmation prompt; required with `--json` or without a terminal
     #[arg(long, short)]
     yes: bool,
 }
 
-/// A step that waits for votes, with everything that a voter is shown.
+/// A step that is pending approval, with everything shown to the approver.
 pub struct Ballot {
     pub record: ExecutionRecord,
     pub step: StepSummary,
     pub approval: OpenApproval,
-    /// The position of the log at which the step was waiting.
+    /// The log position at which the step was pending.
     pub position: Option<Positions>,
-    /// Absent if the credential may not see the inputs.
+    /// Absent if the credential is not allowed to see the inputs.
     pub seen: Option<Seen>,
 }
 
-/// Details of a step that only the trace of its execution has.
+/// Step details that are available only from the execution's trace.
 pub struct Seen {
     pub inputs: Value,
-    /// Facts that the skill declares about the step, such as its effect. Absent if no verdict has
-    /// them.
+    /// The facts that the skill declares about the step, such as its effect. Absent if no verdict includes them.
     pub facts: Option<StepFacts>,
 }
 
@@ -125,7 +122,7 @@ pub async fn approve(approve: Approve, global: &Global) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Approves every step that waits for the caller's vote, after one question. Each vote is for the
+/// Approves every step that is waiting for the caller's vote, after a single confirmation. Each vote is tied to the
 /// inputs that were shown, so a step that has changed since is not approved.
 async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure> {
     let (api, screen) = (&session.api, session.screen);
@@ -135,7 +132,8 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
     let steps: Vec<StepId> = waiting.iter().map(|item| item.step_id.clone()).collect();
     if steps.is_empty() {
         return Err(Failure::Unsuccessful(format!(
-            "no step waits for your vote: `approvals --execution {} --all` shows what waits for others",
+            "no step is waiting for your vote: run `approvals --execution {} --all` to see steps waiting \
+             for other approvers",
             approve.execution
         )));
     }
@@ -163,11 +161,11 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
         let step = &ballot.step.id;
         match cast_for(api, ballot, approve.note.clone()).await {
             Ok(output) => screen.answer(&output, || format!("{}  {step}", screen.good("approved"))),
-            // Somebody else may have decided on it in the meantime.
+            // Another approver may have decided the step in the meantime.
             Err(Failure::Refused(refusal)) => {
                 refused += 1;
                 screen.answer(&refusal, || {
-                    format!("{}  {step}: {}", screen.alert("refused"), refusal.detail)
+                    format!("{}  {step}: {}", screen.alert("failed"), refusal.detail)
                 });
             }
             Err(failure) => return Err(failure),
@@ -177,14 +175,14 @@ async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure>
     let others = open.filter(|(id, _)| !steps.contains(id)).count();
     if others > 0 && !screen.is_json() {
         screen.line(&format!(
-            "still pending, for other approvers: {}; `approvals --execution {} --all` lists them",
+            "still waiting for other approvers: {}; run `approvals --execution {} --all` to list them",
             count(others as u64, "step"),
             approve.execution
         ));
     }
     if refused > 0 {
         return Err(Failure::Unsuccessful(format!(
-            "{refused} of {} votes were refused",
+            "{refused} of {} votes were not accepted",
             ballots.len()
         )));
     }
@@ -210,12 +208,12 @@ pub async fn reject(reject: Reject, global: &Global) -> Result<(), Failure> {
 /// Parses a reason, which must not be empty.
 pub fn said(text: &str) -> Result<String, String> {
     match text.trim() {
-        "" => Err("say why".to_owned()),
+        "" => Err("the text must not be empty".to_owned()),
         text => Ok(text.to_owned()),
     }
 }
 
-/// Finds the step that waits for votes, with everything that a voter is shown.
+/// Finds the step that is pending approval and builds its ballot.
 pub async fn find(
     api: &Api,
     execution: ExecutionId,
@@ -230,7 +228,8 @@ pub async fn find(
         (None, [only]) => only.clone(),
         (None, []) => {
             if found.execution.held.is_some() {
-                let message = "no step waits for a vote: the execution is on hold, and any voting starts after `hold lift`; to stop an approved step, cancel the execution";
+                let message = "no step is pending approval: the execution is on hold, and voting starts only after `hold \
+                 lift`; to stop an approved step, cancel the execution";
                 return Err(Failure::Unsuccessful(message.to_owned()));
             }
             let cause = found
@@ -241,14 +240,14 @@ pub async fn find(
             let cause =
                 cause.map_or_else(String::new, |it| format!(" ({})", crate::screen::plain(it)));
             return Err(Failure::Unsuccessful(format!(
-                "no step waits for a vote: the execution is {}{cause}",
+                "no step is pending approval: the execution is {}{cause}",
                 found.execution.status
             )));
         }
         (None, several) => {
             let names: Vec<_> = several.iter().map(StepId::as_str).collect();
             return Err(Failure::Usage(format!(
-                "several steps wait for a vote, name one: {}; or `--all` to approve them together",
+                "several steps are pending approval: specify one of {}, or use `--all` to approve them together",
                 names.join(", ")
             )));
         }
@@ -257,7 +256,7 @@ pub async fn find(
     ballot(&found, entries.as_deref(), &wanted)
 }
 
-/// The trace of an execution, with payloads. `None` if the credential may not see them.
+/// Fetches an execution's trace with payloads. Returns `None` if the credential is not allowed to see them.
 async fn entries(
     api: &Api,
     execution: ExecutionId,
@@ -270,7 +269,7 @@ async fn entries(
     }
 }
 
-/// Returns the ballot for a step, which must wait for votes.
+/// Returns the ballot for a step. Fails if the step is not pending approval.
 fn ballot(
     found: &GetOutput,
     entries: Option<&[TraceEntry]>,
@@ -284,7 +283,7 @@ fn ballot(
     };
     let Some(approval) = step.approval.clone() else {
         return Err(Failure::Unsuccessful(format!(
-            "step `{wanted}` waits for no vote: it is {}",
+            "step `{wanted}` is not pending approval: it is {}",
             step.status.as_str()
         )));
     };
@@ -298,8 +297,8 @@ fn ballot(
     })
 }
 
-/// The list of approvals for an execution, which has the money that a step moves, and the steps like
-/// it. Without `all`, it holds only what waits for the caller's vote.
+/// Fetches an execution's pending approvals, which include each step's amount and possible duplicates. Unless `all`
+/// is set, returns only those waiting for the caller's vote.
 async fn listed(
     api: &Api,
     execution: ExecutionId,
@@ -318,7 +317,7 @@ async fn listed(
     Ok(output.items)
 }
 
-/// The entry for a ballot. `None` if its step has stopped waiting.
+/// Finds the approval that matches a ballot. Returns `None` if its step is no longer pending.
 fn of<'a>(listed: &'a [ApprovalSummary], ballot: &Ballot) -> Option<&'a ApprovalSummary> {
     let mut items = listed.iter();
     items.find(|item| item.approval.block_id == ballot.approval.block_id)
@@ -358,7 +357,7 @@ pub async fn cast_against(
     api.ask(OperationName::ExecutionReject, &input).await
 }
 
-/// Describes in words what the vote is about.
+/// Formats the details of the step being voted on.
 fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> String {
     let Ballot {
         record,
@@ -369,9 +368,9 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
     } = ballot;
     let mut lines = Vec::new();
     let mut say = |topic: &str, text: String| lines.push(screen.told(topic, &text));
-    say("asked", record.text.clone().unwrap_or_default());
+    say("request", record.text.clone().unwrap_or_default());
     if let Some(actor) = &record.actor {
-        say("by", named(actor));
+        say("requester", named(actor));
     }
     say(
         "step",
@@ -393,7 +392,7 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
     say("plan hash", approval.plan_hash.to_string());
     match seen {
         Some(seen) => {
-            // The inputs are shown in full, and their lines are not folded.
+            // Show the inputs in full, without wrapping.
             let inputs = pretty(&seen.inputs, &" ".repeat(12));
             lines.push(format!(
                 "{} {}",
@@ -404,7 +403,7 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
         None => say(
             "inputs",
             format!(
-                "not shown (the grant `trace.payloads` is missing); digest {}",
+                "hidden (requires the `trace.payloads` grant); digest {}",
                 approval.inputs_digest
             ),
         ),
@@ -418,10 +417,10 @@ fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> S
     lines.join("\n")
 }
 
-/// Names the principal that an action was taken for, and the one that took it if that is another.
+/// Formats an actor: the principal acted for and, if different, the principal that acted on its behalf.
 pub fn named(actor: &Actor) -> String {
     match &actor.via {
-        Some(via) => format!("{} (by {via})", actor.id),
+        Some(via) => format!("{} (via {via})", actor.id),
         None => actor.id.to_string(),
     }
 }
@@ -438,7 +437,7 @@ pub fn effect(effect: Effect) -> &'static str {
 
 async fn ask(session: &Session, ballot: &Ballot, verb: &str, yes: bool) -> Result<(), Failure> {
     let screen = session.screen;
-    // A program is shown nothing, and must have given `--yes`.
+    // JSON mode shows no details and requires `--yes`.
     if !screen.is_json() {
         let (execution, at_least) = (ballot.record.execution_id, ballot.position.clone());
         let listed = listed(&session.api, execution, at_least, true).await?;
@@ -452,14 +451,14 @@ async fn ask(session: &Session, ballot: &Ballot, verb: &str, yes: bool) -> Resul
     confirm(screen, verb, "this", yes)
 }
 
-/// Asks whether to vote for what was shown, unless `yes` has answered already.
+/// Prompts for confirmation of the vote, unless `yes` is set.
 fn confirm(screen: Screen, verb: &str, what: &str, yes: bool) -> Result<(), Failure> {
     if yes {
         return Ok(());
     }
     if screen.is_json() || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(Failure::Usage(format!(
-            "nobody can be asked here, so nothing was voted: to {verb} what was shown, add `--yes`"
+            "cannot prompt for confirmation, so no vote was cast: pass `--yes` to {verb} without a prompt"
         )));
     }
     let mut out = io::stdout().lock();
@@ -468,12 +467,12 @@ fn confirm(screen: Screen, verb: &str, what: &str, yes: bool) -> Result<(), Fail
     let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
     match (read, answer.trim()) {
         (Ok(_), "y" | "Y" | "yes") => Ok(()),
-        (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful("not voted".to_owned())),
+        (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful("no vote was cast".to_owned())),
     }
 }
 
-/// The inputs whose digest the vote will name. They come from the step's last proposal, or else
-/// from the plan. They are found by their digest, so that nothing else is shown.
+/// Finds the inputs that the vote applies to, in the step's latest proposal or else in the plan. They are matched
+/// by digest, so that no other inputs can be shown.
 pub fn seen_in(entries: &[TraceEntry], step: &StepId, digest: &Digest) -> Result<Seen, Failure> {
     let mut candidates = entries
         .iter()
@@ -481,8 +480,8 @@ pub fn seen_in(entries: &[TraceEntry], step: &StepId, digest: &Digest) -> Result
         .filter_map(|entry| inputs_in(entry, step));
     let Some(inputs) = candidates.find(|inputs| is_digest_of(digest, inputs)) else {
         return Err(Failure::Unsuccessful(format!(
-            "the record of `{step}` holds no inputs with the digest {digest}, so nobody can know \
-             what the vote is about: nothing was voted; `execution cancel` ends the run"
+            "the trace of `{step}` has no inputs with the digest {digest}, so they cannot be reviewed and \
+             no vote was cast: use `execution cancel` to end the run"
         )));
     };
     let facts = entries
@@ -493,7 +492,7 @@ pub fn seen_in(entries: &[TraceEntry], step: &StepId, digest: &Digest) -> Result
     Ok(Seen { inputs, facts })
 }
 
-/// The facts about a step in an entry: from a verdict on the step, or from the verdict on the plan.
+/// Extracts a step's facts from a trace entry that holds a step verdict or a plan verdict.
 fn facts_in<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
     let facts = entry.payload.as_ref()?.get("facts")?;
     let name = EventName::parse(entry.event.as_deref()?)?;

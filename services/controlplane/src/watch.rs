@@ -1,4 +1,4 @@
-//! Follows an execution, with one line for each event.
+//! Follows an execution and prints one line per event.
 
 use std::{pin::pin, time::Duration};
 
@@ -14,25 +14,24 @@ use crate::{
     session::Session,
 };
 
-/// The longest summary of an event on its line.
+/// The maximum length of an event's summary.
 const SUMMARY_CHARS_MAX: usize = 100;
 
-/// The most findings that are shown. A faulty plan may have hundreds, and `execution get` shows
-/// all.
+/// The maximum number of findings shown. An invalid plan may have hundreds, and `execution get` shows them all.
 const FINDINGS_SHOWN_MAX: usize = 20;
 
-/// The silence after which hints are printed. All past events have been read by then, so the
-/// execution still waits for whatever they say.
+/// The idle time after which hints are printed. All past events have been read by then, so the hints reflect what
+/// the execution is currently waiting for.
 const QUIET_AFTER: Duration = Duration::from_millis(300);
 
-/// Everything that the execution waits for, as far as its events were read.
+/// What the execution is waiting for, based on the events read so far.
 #[derive(Default)]
 struct Waits {
     draft: bool,
     votes: Vec<String>,
 }
 
-/// Prints events until the execution ends. Fails unless the execution completed.
+/// Prints events until the execution finishes. Fails unless it completed successfully.
 pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Failure> {
     let screen = session.screen;
     let mut feed = Feed::of(&session.api, execution);
@@ -72,7 +71,7 @@ pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Fai
     ))
 }
 
-/// Prints why the execution ended as it did, if the identity may see that.
+/// Prints why the execution did not complete, if the identity is allowed to see that.
 async fn tell_why(session: &Session, execution_id: ExecutionId, at_least: Option<Positions>) {
     let Ok(output) = record(&session.api, execution_id, at_least).await else {
         return;
@@ -113,37 +112,36 @@ impl Waits {
         self.draft || !self.votes.is_empty()
     }
 
-    /// Hints about the next command to type. Each is given once.
+    /// Returns hints about which command to run next. Each hint is returned only once.
     fn hints(&mut self, session: &Session, execution: ExecutionId) -> Vec<String> {
         let Self { draft, votes } = std::mem::take(self);
         let typed = &session.typed;
         let mut hints = Vec::new();
         if draft {
             hints.push(
-                "waits for a planner to send a draft: its words fit no playbook, and it came \
-                 without one"
+                "waiting for a planner to send a draft: the intent has no draft, and its text matches no playbook"
                     .to_owned(),
             );
             hints.push(format!(
-                "give it up with: {typed} execution cancel {execution}"
+                "cancel it with: {typed} execution cancel {execution}"
             ));
         }
         hints.extend(votes.iter().map(|step| {
             let step = plain(step);
-            format!("waits for a vote: {typed} execution approve {execution} {step}")
+            format!("waiting for approval: {typed} execution approve {execution} {step}")
         }));
         hints
     }
 }
 
-/// An event in one line.
+/// Formats an event on one line.
 pub fn line(screen: Screen, event: &CloudEvent, first: Timestamp) -> String {
     let after = event.time.since_ms(first);
     let after = screen.faint(&format!("{after:>6} ms"));
     format!("{after}  {}", named(screen, event))
 }
 
-/// The event's name, in the colour of its meaning, and its summary.
+/// Formats the event's name, colored by its meaning, followed by its summary.
 pub fn named(screen: Screen, event: &CloudEvent) -> String {
     let name = format!("{:<29}", plain(event.name()));
     let name = match event.known() {
@@ -161,8 +159,8 @@ pub fn named(screen: Screen, event: &CloudEvent) -> String {
     format!("{name} {}", summary(event)).trim_end().to_owned()
 }
 
-/// The details that distinguish an event from others of its kind. They are found by the names of
-/// members, so that events newer than this build have a summary too.
+/// Summarizes the details that distinguish an event from others of its type. Fields are looked up by name, so that
+/// events newer than this build also get a summary.
 fn summary(event: &CloudEvent) -> String {
     const MEMBERS: [&str; 14] = [
         "stepId",
@@ -182,7 +180,7 @@ fn summary(event: &CloudEvent) -> String {
     ];
     let mut parts = Vec::new();
     if event.text("outcome") == Some("unknown") {
-        parts.push("may have been done".to_owned());
+        parts.push("outcome unknown".to_owned());
     }
     if let Some(by) = event
         .data

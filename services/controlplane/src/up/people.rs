@@ -1,5 +1,5 @@
-//! The principals of a new control plane: three, made at the first start. Services know only the
-//! hashes of their tokens.
+//! The three principals that a new control plane creates on its first start. The services see only the hashes of
+//! their tokens.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,10 +17,11 @@ use crate::{
     install::random_text,
 };
 
-/// The roles of the three principals. Each principal has the name of its role.
+/// The roles of the three principals. Each principal is named after its role.
 const PEOPLE: [Role; 3] = [Role::Submitter, Role::Approver, Role::Admin];
 
-/// The identities by name. Existing tokens are kept, and principals that were added by hand stay.
+/// Returns the identities by name, creating any that are missing. Preserves existing tokens and manually added
+/// principals.
 pub fn settle(
     directory: &Directory,
     workspace: &WorkspaceId,
@@ -28,7 +29,7 @@ pub fn settle(
     let file = directory.credentials();
     let mut identities: BTreeMap<String, Identity> = match fs::read(&file) {
         Ok(bytes) => serde_json::from_slice(&bytes)
-            .with_context(|| format!("`{}` cannot be read", file.display()))?,
+            .with_context(|| format!("cannot parse `{}`", file.display()))?,
         Err(_) => BTreeMap::new(),
     };
     let known = identities.len();
@@ -53,7 +54,7 @@ pub fn settle(
     Ok(identities)
 }
 
-/// Writes the principals for intake and projector.
+/// Writes the principals file that intake and the projector read.
 fn write_principals(
     directory: &Directory,
     workspace: &WorkspaceId,
@@ -81,6 +82,6 @@ fn write_principals(
         .principals
         .extend(PEOPLE.into_iter().filter_map(credential));
     let bytes = serde_json::to_vec_pretty(&document).map_err(anyhow::Error::new)?;
-    write_private(&directory.principals(), &bytes).context("cannot write the principals")?;
+    write_private(&directory.principals(), &bytes).context("cannot write the principals file")?;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The services as child processes.
+//! Runs the services as child processes.
 
 use std::{
     collections::BTreeMap,
@@ -37,18 +37,18 @@ pub struct Wanted<'a> {
     pub streams: StreamCount,
     pub durability: Survives,
     pub passwords: Option<&'a Passwords>,
-    /// True if each principal is a user of the broker.
+    /// True if every principal has a broker user.
     pub knows_callers: bool,
-    /// The file of destinations for notices. Without it, no notifier is started.
+    /// The notification destinations file. If absent, no notifier is started.
     pub notices: Option<&'a Path>,
     pub console_url: &'a str,
 }
 
 /// The addresses of the services.
 pub struct Found {
-    /// The services that answer commands and queries.
+    /// The services that handle commands and queries.
     pub behind: Behind,
-    /// All services. Each has `/metrics`.
+    /// All services. Each serves `/metrics`.
     pub all: BTreeMap<Service, SocketAddr>,
 }
 
@@ -79,7 +79,7 @@ pub async fn start(wanted: &Wanted<'_>, children: &mut Children) -> Result<Found
             .with_context(|| format!("cannot read `{}`", file.display()))?;
         let address = text
             .parse()
-            .with_context(|| format!("`{}` holds no address", file.display()))?;
+            .with_context(|| format!("`{}` does not contain a valid address", file.display()))?;
         all.insert(service, address);
         match service {
             Service::Intake => behind.intake = address,
@@ -91,7 +91,7 @@ pub async fn start(wanted: &Wanted<'_>, children: &mut Children) -> Result<Found
     Ok(Found { behind, all })
 }
 
-/// Writes the address of each service, for the file-based discovery of Prometheus.
+/// Writes the service addresses for Prometheus file-based service discovery.
 fn write_targets(directory: &Directory, all: &BTreeMap<Service, SocketAddr>) -> anyhow::Result<()> {
     let groups: Vec<Value> = all
         .iter()
@@ -135,8 +135,8 @@ fn recipe(
         env.extend(file.as_ref().map(|file| (name, file.display().to_string())));
     }
     let directory = wanted.directory;
-    // The API over NATS trusts the broker's users. This command writes those of its own broker, but
-    // only the operator of another broker can vouch for its users.
+    // The NATS API trusts the broker's authentication. `up` configures the users of its own broker, but only the
+    // operator of an external broker knows whether its users can be trusted.
     let nats_api = if wanted.knows_callers { "on" } else { "off" };
     env.push((names::NATS_API, nats_api.to_owned()));
     let principals = (
@@ -180,12 +180,11 @@ fn recipe(
         command: Box::new(move || {
             let mut command = Command::new(&program);
             command.arg0(service.as_str());
-            // After a restart, the service must have the address that everyone knows.
+            // After a restart, the service must keep the address that its clients know.
             let listen =
                 fs::read_to_string(&address_file).unwrap_or_else(|_| ANY_ADDRESS.to_string());
             command
-                // These settings are for the gateway, which has already decrypted the requests that
-                // come here.
+                // These settings belong to the gateway, which terminates TLS before forwarding requests.
                 .env_remove(names::TLS_CERT_FILE)
                 .env_remove(names::TLS_KEY_FILE)
                 .env_remove(names::TLS_CLIENT_CA_FILE)

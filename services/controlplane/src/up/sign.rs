@@ -1,4 +1,4 @@
-//! Signs by which a child shows from outside that it is ready.
+//! Readiness checks for child processes.
 
 use std::{
     fs::{self, File},
@@ -12,35 +12,31 @@ use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
 
 use crate::failure::Failure;
 
-/// The longest time until a broker greets. A broker that listens does so at once, and a slower one
-/// is asked again.
+/// The timeout for the broker's greeting. A listening broker greets immediately, and a timed-out check is retried.
 const GREETING_WITHIN: Duration = Duration::from_secs(1);
 
-/// Log lines about the leader of a cluster: from the leader itself, and from a server that follows
-/// it.
+/// The log lines that announce a cluster's leader, as logged by the leader and by a follower.
 const LEADERS: [&str; 2] = [
     "Self is new JetStream cluster metadata leader",
     "JetStream cluster new metadata leader",
 ];
 
 pub enum Sign {
-    /// The service answers `/readyz` with success, at the address that it has written into the
-    /// file.
+    /// The service responds successfully to `/readyz` at the address that it wrote to this file.
     Service {
         http: reqwest::Client,
         address: PathBuf,
     },
-    /// The broker greets new connections, at the address that it has written into the directory.
+    /// The broker greets new connections at the address that it wrote to this directory.
     Broker { run: PathBuf },
-    /// Like [`Sign::Broker`], and the broker has logged who leads its cluster.
+    /// Like [`Sign::Broker`], and the broker has also logged its cluster's leader.
     Clustered { run: PathBuf },
     /// The child has logged this text.
     Logged(&'static str),
 }
 
 impl Sign {
-    /// True if the child shows the sign by now. Only the part of the log after `log_from` bytes
-    /// counts.
+    /// Returns true if the child is ready. Only log output after the first `log_from` bytes is considered.
     pub async fn shows(&self, log: &Path, log_from: u64) -> bool {
         match self {
             Self::Service { http, address } => {
@@ -60,7 +56,7 @@ impl Sign {
     }
 }
 
-/// The part of a log after the first `from` bytes.
+/// Reads a log file, starting at byte offset `from`.
 pub fn log_since(log: &Path, from: u64) -> io::Result<String> {
     let mut file = File::open(log)?;
     file.seek(SeekFrom::Start(from))?;
@@ -80,14 +76,15 @@ async fn greets(run: &Path) -> bool {
     matches!(timeout(GREETING_WITHIN, greeting).await, Ok(Ok(_)))
 }
 
-/// The address of a broker that is ready.
+/// Returns the address of a broker that is ready.
 pub fn own_address(run: &Path) -> Result<String, Failure> {
-    let unnamed = || Failure::Unsuccessful(format!("`{}` names no address", run.display()));
+    let unnamed =
+        || Failure::Unsuccessful(format!("no broker address found in `{}`", run.display()));
     address(run).ok_or_else(unnamed)
 }
 
-/// The address that the server writes once it listens. The server names the file after its process
-/// id, so the file is found by its extension.
+/// Reads the address that the server writes once it is listening. The file name contains the server's process ID,
+/// so the file is found by its extension.
 pub fn address(run: &Path) -> Option<String> {
     #[derive(Deserialize)]
     struct Ports {

@@ -1,10 +1,11 @@
-//! Keeps the broker's staging of batches in memory.
+//! Keeps the broker's batch staging area in memory.
 //!
-//! A single server writes each atomic batch into a folder of its own before it commits it, which takes three
-//! fsyncs beside that of the log. The copy only serves to finish a half-written batch after a crash. Such a batch
-//! was not acknowledged, and the log never relies on atomicity. So the folder can be a link into memory.
+//! A single server writes each atomic batch to a staging directory before committing it, which costs three fsyncs
+//! in addition to the log's. The copy is used only to finish a partially written batch after a crash. Such a batch
+//! was never acknowledged, and the log never relies on atomicity. The directory can therefore be a symbolic link to
+//! a memory file system.
 //!
-//! Appends are slower and just as safe without the link, or if the memory is gone or full.
+//! Without the link, or if that file system is missing or full, appends are slower but equally safe.
 
 use std::{
     fs::{self, File, Permissions},
@@ -23,11 +24,12 @@ use super::child::Children;
 
 const MEMORY: &str = "/dev/shm";
 
-/// The staging folders of all streams of the log.
+/// The staging directories of all log streams.
 pub struct Staging(Vec<PathBuf>);
 
 impl Staging {
-    /// Removes the links that a killed process left behind, so it must be called before the broker starts.
+    /// Locates the staging directories and removes links left by a killed process. Must be called before the broker
+    /// starts.
     pub fn of(store: &Path, streams: StreamCount) -> Self {
         let root = store.join("jetstream").join(ACCOUNT).join("streams");
         let streams = streams.streams().into_iter();
@@ -40,7 +42,7 @@ impl Staging {
         staging
     }
 
-    /// Links the folders into memory until the children stop. The streams must exist.
+    /// Links the directories to the memory file system until the children stop. The streams must exist.
     pub fn keep_in_memory(self, children: &mut Children) {
         let (Some(broker), Ok(memory)) = (children.brokers().first(), Memory::new()) else {
             return;
@@ -52,7 +54,7 @@ impl Staging {
                 if let Err(error) = self.link(&memory.path) {
                     screen.note(
                         "nats-server",
-                        &format!("stages batches on disk, which is slower: {error}"),
+                        &format!("staging batches on disk, which is slower: {error}"),
                     );
                 }
                 if stop.run_until_cancelled(starts.next()).await != Some(true) {
@@ -67,7 +69,7 @@ impl Staging {
     fn link(&self, memory: &Path) -> io::Result<()> {
         self.unlink();
         self.0.iter().try_for_each(|folder| {
-            // A service may have been quicker. The folder is then empty between two batches.
+            // A service may have appended already and created the directory. It is empty between batches.
             let _ = fs::remove_dir(folder);
             symlink(memory, folder)
         })
@@ -80,9 +82,10 @@ impl Staging {
     }
 }
 
-/// A private directory in memory.
+/// A private directory on the memory file system.
 struct Memory {
-    /// The path leads through the handle. If the directory is cleaned away, another user could take its name.
+    /// A path through the open handle. It avoids the directory's name, which another user could take if the
+    /// directory were cleaned up.
     path: PathBuf,
     _handle: File,
     _directory: TempDir,

@@ -1,8 +1,8 @@
-//! Approvers that a bundle asks for, but that do not exist: a step would wait for nobody.
+//! Finds approvers that a bundle requires but that do not exist, which would leave a step with nobody to approve
+//! it.
 //!
-//! Only the machine with the file of principals knows this, and only for the moment: somebody may
-//! be added later, and people of an identity provider are in no file. The result is therefore a
-//! warning, and refuses nothing.
+//! The check needs the principals file, and its result is not conclusive: users may be added later, and users from
+//! an identity provider are not in any file. It therefore only warns and never rejects a bundle.
 
 use std::{collections::BTreeSet, path::Path};
 
@@ -20,8 +20,8 @@ use crate::{
     session::Global,
 };
 
-/// Returns a warning for each policy with too few approvers. There is none if this machine does not
-/// keep the file of principals.
+/// Returns a warning for each policy with too few approvers. Returns no warnings if the principals file is not on
+/// this machine.
 pub fn approvers(bundle: &Bundle, global: &Global) -> Vec<String> {
     let file = global.beside_context("principals.json");
     let is_kept_here = file.exists() && !global.is_logged_in();
@@ -31,9 +31,9 @@ pub fn approvers(bundle: &Bundle, global: &Global) -> Vec<String> {
     }
 }
 
-/// The same, for the principals of a file. `typed` is the beginning of the command that adds one.
+/// Like [`approvers`], for a given principals file. `typed` is the command prefix for the suggested fix.
 pub fn in_file(bundle: &Bundle, file: &Path, workspace: &WorkspaceId, typed: &str) -> Vec<String> {
-    // Faults of a bundle are reported elsewhere.
+    // Bundle errors are reported elsewhere.
     if !bounds::findings(bundle).is_empty() {
         return Vec::new();
     }
@@ -55,7 +55,7 @@ fn told(lack: &Lack, file: &Path, typed: &str) -> String {
         number => format!("only {}", count(number as u64, "voter")),
     };
     format!(
-        "policy `{}` asks for {} of {}, and `{}` has {there} to give it: {}",
+        "policy `{}` requires {} from {}, but `{}` has {there} who can approve: {}",
         lack.policy,
         count(u64::from(lack.quorum), "vote"),
         named(&lack.eligible),
@@ -66,7 +66,7 @@ fn told(lack: &Lack, file: &Path, typed: &str) -> String {
 
 fn named(eligible: &BTreeSet<Eligible>) -> String {
     let names = eligible.iter().map(|eligible| match eligible {
-        Eligible::Grant(grant) => format!("whoever has `{}`", plain(grant)),
+        Eligible::Grant(grant) => format!("anyone with `{}`", plain(grant)),
         Eligible::Principal(id) => format!("`{}`", plain(id.as_str())),
     });
     names.collect::<Vec<_>>().join(" or ")
