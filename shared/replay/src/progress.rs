@@ -1,11 +1,11 @@
-//! The progress of a replay: reading a log may take minutes.
+//! Progress reporting for a replay, which can take minutes.
 
 use std::time::Duration;
 
 use contracts::wording::count;
 
-/// The progress of a replay, in events. The events of a single execution are not counted, because
-/// their number is not known beforehand.
+/// The progress of a replay, in events. A single execution's events are not counted, because their number is not
+/// known in advance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Progress {
     pub done: u64,
@@ -13,8 +13,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Describes how much is done after `elapsed`, how fast, and how long the rest takes at that
-    /// rate.
+    /// Formats the progress after `elapsed`, with the rate and the estimated time remaining.
     pub fn after(self, elapsed: Duration) -> String {
         let Self { done, of } = self;
         let events = count(of, "event");

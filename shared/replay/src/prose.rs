@@ -1,4 +1,4 @@
-//! The fields of decisions that only explain them to people.
+//! The human-readable explanation fields of decisions.
 //!
 //! Replay compares codes and structured values. It ignores these fields, so that a release can reword a message
 //! without creating differences in old logs. The hash chain protects them like all other bytes.

@@ -1,4 +1,4 @@
-//! The result of a replay, for people and for programs.
+//! The result of a replay, in human-readable and machine-readable form.
 
 use std::{fmt, ops::AddAssign};
 
@@ -11,23 +11,23 @@ use contracts::{
 use serde::Serialize;
 use serde_json::Value;
 
-/// The longest list of differences, of decisions that were not re-derived, and usually of unfinished
+/// The maximum number of listed differences, decisions that were not re-derived and, by default, unfinished
 /// executions. The counts include all of them.
 pub const LISTED_MAX: usize = 1000;
 
-/// The longest value that is shown to people, in characters.
+/// The maximum length of a value in the human-readable report, in characters.
 const SHOWN_CHARS_MAX: usize = 160;
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
     pub summary: Summary,
-    /// True if decisions were made again. Otherwise a wrong decision is not found.
+    /// True if decisions were re-derived. Otherwise incorrect decisions are not detected.
     pub decisions_rederived: bool,
     pub differences: Vec<Difference>,
     pub not_rederived: Vec<NotRederived>,
-    /// Executions that had not ended at the end of the log. They are in flight, which is no
-    /// difference.
+    /// Executions that were unfinished at the end of the log. They are still in flight and do not count as
+    /// differences.
     pub unfinished: Vec<Unfinished>,
 }
 
@@ -38,10 +38,9 @@ pub struct Summary {
     /// Skills, policies, holds, schedules, budgets and incidents.
     pub other_aggregates: u64,
     pub events: u64,
-    /// Decisions of planner, verifier and executor that came out as recorded, apart from their wording.
+    /// Decisions of the planner, verifier and executor that match the log, ignoring their wording.
     pub decisions: u64,
-    /// Inputs from outside: submits, votes, workers' results. Deciders that check an input have
-    /// accepted it again.
+    /// External inputs: submissions, votes and worker results. Inputs that a decider validates were accepted again.
     pub inputs: u64,
     pub not_rederived: u64,
     pub differences: u64,
@@ -61,7 +60,7 @@ impl AddAssign for Summary {
     }
 }
 
-/// A place where the log is not what the deciders of this binary would have written.
+/// A point where the log differs from what this binary's deciders would have written.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Difference {
@@ -69,7 +68,7 @@ pub struct Difference {
     pub place: Place,
     pub what: What,
     pub message: String,
-    /// The values that differ, by JSON pointer into the payload or `/headers`.
+    /// The values that differ, each identified by a JSON pointer into the payload or `/headers`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub changes: Vec<Change>,
 }
@@ -91,17 +90,17 @@ pub struct Unfinished {
     pub status: String,
 }
 
-/// The place of an event in the log.
+/// The location of an event in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Place {
     pub stream: String,
     pub sequence: u64,
-    /// Empty if the subject cannot be read.
+    /// Empty if the subject cannot be parsed.
     pub workspace: String,
-    /// `execution`, `skill` and so on.
+    /// The aggregate kind, such as `execution` or `skill`.
     pub aggregate: String,
-    /// The execution, the skill's key, or `active`.
+    /// The execution ID, the skill key, or `active`.
     pub id: String,
     pub version: u64,
     pub event: String,
@@ -112,39 +111,38 @@ pub struct Place {
 pub enum What {
     /// A message that is not an event.
     Unreadable,
-    /// The log is not the one that was signed for.
+    /// The log does not match the signed checkpoint.
     Checkpoint,
-    /// Messages of a stream are missing.
+    /// Messages are missing from a stream.
     Missing,
     /// Versions are not consecutive.
     Version,
-    /// The event does not match the hash in the events around it, or the checksum in its line of an
-    /// export.
+    /// The event does not match the hash chain of the neighboring events, or the checksum on its line of an export.
     Chain,
-    /// `ce-id` does not follow from aggregate, version and cause.
+    /// `ce-id` does not match the aggregate, version and cause.
     Id,
-    /// `ce-time` goes back, or is not the time of the decision.
+    /// `ce-time` goes backward or differs from the time of the decision.
     Time,
-    /// `ce-source` may not write this event.
+    /// `ce-source` is not allowed to write this event.
     Writer,
-    /// Another header is wrong.
+    /// Another header is incorrect.
     Header,
-    /// The payload is not the encoding of its content.
+    /// The payload differs from the encoding of its decoded content.
     Encoding,
-    /// The event is illegal in its state.
+    /// The event is not allowed in the aggregate's state.
     Illegal,
-    /// The log does not hold the catalogue that was decided on, or another one was current at that
+    /// The log does not contain the catalog that the decision used, or a different catalog was current at that
     /// time.
     Catalogue,
-    /// The deciders come to another decision.
+    /// The deciders reach a different decision.
     Decision,
-    /// The total that a verdict used does not follow from the events of its budget.
+    /// The total that a verdict used does not match the events of its budget.
     Budget,
-    /// The request from outside would be refused, or recorded differently.
+    /// The external request would be rejected or recorded differently.
     Request,
-    /// The vote would be refused.
+    /// The vote would be rejected.
     Vote,
-    /// The result of an attempt would be refused, or recorded differently.
+    /// The result of an attempt would be rejected or recorded differently.
     Outcome,
 }
 
@@ -152,7 +150,7 @@ pub enum What {
 #[serde(rename_all = "camelCase")]
 pub struct Change {
     pub path: String,
-    /// Absent if there is nothing at the path.
+    /// Absent if the path has no value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expected: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -172,8 +170,8 @@ impl Default for Report {
 }
 
 impl Report {
-    /// 0: everything came out as recorded. 1: there are differences. 2: some decisions were made
-    /// by rules that this binary does not have.
+    /// Returns 0 if everything matches the log, 1 if there are differences, and 2 if some decisions were made under
+    /// rules that this binary does not support.
     pub fn exit_code(&self) -> u8 {
         if self.summary.differences > 0 {
             1
@@ -199,7 +197,7 @@ impl Place {
         }
     }
 
-    /// A message that is missing, or whose subject is not one of the log's.
+    /// Returns the location of a message that is missing or whose subject is not a valid log subject.
     pub fn nowhere(position: Position, subject: &str) -> Self {
         Self {
             stream: position.stream.name(),
@@ -243,7 +241,7 @@ impl fmt::Display for Place {
             return write!(f, "{} at {}", self.stream, self.sequence);
         }
         if self.version == 0 {
-            // Somebody else may have written this subject.
+            // The subject is untrusted, because a third party may have written it.
             let id = plain(&self.id);
             return write!(f, "{} at {}: `{id}`", self.stream, self.sequence);
         }
@@ -354,14 +352,14 @@ impl fmt::Display for Report {
         if !self.decisions_rederived {
             writeln!(
                 f,
-                "decisions were not re-derived: whether they are right is not known"
+                "decisions were not re-derived, so their correctness was not checked"
             )?;
         }
         Ok(())
     }
 }
 
-/// The number of items that were counted but not listed, if there are any.
+/// Returns the number of items that were counted but not listed, if any.
 fn left_out(counted: u64, listed: usize) -> Option<u64> {
     counted
         .checked_sub(listed as u64)

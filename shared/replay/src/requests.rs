@@ -1,5 +1,5 @@
-//! Input from outside an execution, decided again. The same deciders must accept it in the same
-//! state, and record the same event.
+//! Replays the external inputs of an execution. Given the same state, the deciders must accept each input and
+//! record the same event.
 
 use std::sync::Arc;
 
@@ -25,11 +25,11 @@ use domain::{
 
 use crate::{derived::Derived, report::What};
 
-/// Derives an event that comes from outside. Returns `None` for all others. `catalogue`
-/// returns any that has the skills of the plan, because a pin names exact content.
+/// Derives an event that results from external input. Returns `None` for all other events. `catalogue` may return
+/// any catalog that contains the plan's skills, because a pin identifies exact content.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "the others are decided by planner, verifier and executor"
+    reason = "the planner, verifier and executor decide all other events"
 )]
 pub fn derive(
     state: &Execution,
@@ -38,7 +38,7 @@ pub fn derive(
 ) -> Option<Derived> {
     let derived = match &recorded.event {
         Event::IntentReceived(event) if !is_of_its_schedule(event, recorded) => {
-            let why = "a schedule gives the execution of this time another id";
+            let why = "the execution ID does not match the one derived from its schedule and time";
             Derived::Nothing(What::Request, why.to_owned())
         }
         Event::IntentReceived(event) => Derived::admitted(What::Request, submitted(state, event)),
@@ -121,7 +121,7 @@ fn corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalogue) ->
             };
             return intake::correct(known, &ballot, &event.inputs, &event.reason, catalogue, at);
         }
-        // Which steps are confirmed is said only by the request that follows.
+        // Only the subsequent retry request records which steps are confirmed.
         let steps = known.steps().into_iter().flatten();
         let confirm: Vec<StepId> = steps.map(|(id, _)| id.clone()).collect();
         let asked = Retry {
@@ -131,7 +131,7 @@ fn corrected(state: &Execution, event: &StepCorrected, catalogue: &Catalogue) ->
             reason: Some(&event.reason),
         };
         let inputs = [(event.step_id.clone(), event.inputs.clone())].into();
-        // The request that follows may resume the rollback from this compensation.
+        // The subsequent retry request may resume the rollback from this compensation.
         let is_compensation =
             !intake::retried_compensations(known, Some(&event.step_id)).is_empty();
         let from = is_compensation.then(|| event.step_id.clone());
@@ -144,11 +144,10 @@ fn request(state: &Execution, decide: impl FnOnce(&Known) -> Decision) -> Derive
     Derived::admitted(What::Request, known(state).and_then(decide))
 }
 
-/// Decides a reported result again. The token itself is recorded nowhere, so its hash is taken from
-/// the attempt.
+/// Replays a reported result. The token itself is never recorded, so its hash is taken from the attempt.
 fn reported(state: &Execution, event: &StepReported) -> Derived {
     let Some(by) = &event.by else {
-        // Only the fold can show whether the event is legal.
+        // Only the fold can determine whether the event is legal.
         return Derived::Taken;
     };
     request(state, |known| {
@@ -172,8 +171,7 @@ fn reported(state: &Execution, event: &StepReported) -> Derived {
     })
 }
 
-/// The state of an execution that was received. Without it the event is illegal, which the fold
-/// reports.
+/// Returns the state of a received execution. If there is none, the event is illegal, which the fold reports.
 fn known(state: &Execution) -> Result<&Known, Rejection> {
     state.known().ok_or(Rejection::Corrupt)
 }
@@ -193,8 +191,8 @@ fn submitted(state: &Execution, event: &IntentReceived) -> Decision {
     intake::submit(state, event.execution_id, &submission, event.received_at)
 }
 
-/// Whether an execution has the id that follows from the schedule and the time that it names. The cause of
-/// its first event is the one that defined the schedule.
+/// Checks that a scheduled execution's ID is derived from its schedule and time. The cause of its first event is
+/// the event that defined the schedule.
 fn is_of_its_schedule(event: &IntentReceived, recorded: &Recorded) -> bool {
     let Some(run) = &event.schedule else {
         return true;

@@ -1,29 +1,28 @@
-//! The part of the log that is replayed, and the extent of the checks.
+//! Selects the part of the log to replay and the checks to run.
 
 use contracts::{
     ids::{ExecutionId, WorkspaceId},
     subject::{AggregateId, AggregateKind},
 };
 
-/// The part of the log that is replayed.
+/// The part of the log to replay.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Selection {
     All,
-    /// A single execution, and the skills and policies of its workspace and the shared ones.
+    /// A single execution, plus the skills and policies of its workspace and the shared ones.
     One {
         workspace: WorkspaceId,
         execution: ExecutionId,
     },
 }
 
-/// The extent of a replay.
+/// The checks that a replay runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Check {
-    /// Checks everything, and makes every decision again.
+    /// Runs all checks and re-derives every decision.
     #[default]
     Everything,
-    /// Checks that every event is there, holds the hash of the one before it, and is legal after
-    /// it.
+    /// Checks that every event is present, contains the hash of the previous event, and is legal after it.
     ChainOnly,
 }
 
@@ -40,7 +39,7 @@ impl Selection {
                     AggregateKind::Execution | AggregateKind::Incident => {
                         owner == workspace && aggregate.execution_id() == Some(*execution)
                     }
-                    // A budget is compared with all verdicts that cite it, or not at all.
+                    // A budget can be checked only against all verdicts that cite it, so it is excluded.
                     AggregateKind::Budget => false,
                     AggregateKind::Skill
                     | AggregateKind::Policy

@@ -1,5 +1,4 @@
-//! Checks that the log is the one that was signed for, and that the evidence shown from it was
-//! complete.
+//! Checks that the log matches a signed checkpoint, and that the evidence exported from it was complete.
 
 use std::collections::BTreeMap;
 
@@ -17,14 +16,14 @@ use domain::evidence::{
 };
 use journal::stored::Entry;
 
-/// The signed state of the log, and the part of it that was read so far.
+/// The signed state of the log, and the part of it that has been read so far.
 pub struct Signed {
     trees: BTreeMap<StreamId, (Tree, Growing)>,
-    /// Present if the checkpoint was made for the evidence of an execution.
+    /// Present if the checkpoint was created for an execution's evidence.
     evidence: Option<Evidence>,
 }
 
-/// Everything that the evidence must consist of.
+/// The events that complete evidence must contain.
 struct Evidence {
     shown: Shown,
     decided_on: DecidedOn,
@@ -48,7 +47,7 @@ impl Signed {
         }
     }
 
-    /// Takes the next event of a stream. Events after the checkpoint are not covered by it.
+    /// Processes the next event of a stream. Events after the checkpoint are ignored.
     pub fn take(&mut self, entry: &Entry) {
         let Some((tree, growing)) = self.trees.get_mut(&entry.position.stream) else {
             return;
@@ -64,20 +63,20 @@ impl Signed {
         }
     }
 
-    /// The differences from what was signed, with their positions.
+    /// Returns the differences from the checkpoint, with their positions.
     pub fn finish(self) -> impl Iterator<Item = (Position, String)> {
         let otherwise = self.evidence.and_then(Evidence::finish);
         let streams = self.trees.into_iter().filter_map(|(stream, (tree, growing))| {
             let (found, signed, name) = (growing.size(), tree.size, stream.name());
             let why = if found < signed {
                 format!(
-                    "`{name}` holds {found} of the {signed} events that were signed for, if it was not \
-                     exported before"
+                    "`{name}` contains only {found} of the {signed} events in the checkpoint; if this is an \
+                     export, it may predate the checkpoint"
                 )
             } else if growing.root() == tree.root {
                 return None;
             } else {
-                format!("the first {signed} events of `{name}` are not those that were signed for")
+                format!("the first {signed} events of `{name}` do not match the checkpoint")
             };
             let sequence = found.min(signed);
             Some((Position { stream, sequence }, why))
@@ -132,8 +131,8 @@ impl Evidence {
                 sequence: 0,
             };
             let why = format!(
-                "{events} events were shown as all the evidence of {execution}, and the log holds \
-                 {found}, or others"
+                "the evidence for {execution} does not match the log: it lists {events} events as complete, \
+                 and the log contains {found}"
             );
             (place, why)
         })

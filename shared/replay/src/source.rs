@@ -1,5 +1,4 @@
-//! The source of a replay. Every source gives the catalogue first, then everything that was decided
-//! on it.
+//! The sources of a replay. Every source yields the catalog first, followed by everything that was decided on it.
 
 use std::{
     collections::BTreeSet,
@@ -28,22 +27,22 @@ use crate::{
 /// The source that the log is read from.
 pub enum Source {
     Journal(Arc<dyn Journal>),
-    /// A file that `events export` wrote.
+    /// A file written by `events export`.
     File(PathBuf),
     Proofs(Proofs),
 }
 
-/// A part of a log: some events, each with the proof that it is in the log.
+/// A subset of a log's events, each with an inclusion proof.
 pub struct Proofs {
-    /// The events, with those of the catalogue first.
+    /// The events, with catalog events first.
     pub entries: Vec<Entry>,
-    /// Positions of events whose proof does not hold.
+    /// The positions of events whose proof is invalid.
     pub unproved: BTreeSet<Position>,
     /// The end of the log.
     pub end: Positions,
 }
 
-/// Messages per batch, of one execution or of a file.
+/// The number of messages per batch when reading one execution or a file.
 const BATCH: usize = 256;
 
 pub async fn journal(
@@ -81,7 +80,7 @@ pub async fn journal(
     Ok(())
 }
 
-/// Reads a whole stream, up to the end that was asked for before.
+/// Reads a whole stream, up to the previously queried end.
 async fn whole(
     journal: &Arc<dyn Journal>,
     stream: StreamId,
@@ -101,7 +100,7 @@ async fn whole(
     Ok(())
 }
 
-/// Reads a stream, or one aggregate's part of it. It waits for nothing but the broker's answers.
+/// Reads a stream, or one aggregate's part of it. It waits only for broker responses, never for new messages.
 async fn scan(
     journal: &Arc<dyn Journal>,
     stream: StreamId,
@@ -125,8 +124,8 @@ async fn scan(
     Ok(())
 }
 
-/// Reads an aggregate up to its head. Replay has to report a head that cannot be read, so it reads
-/// the whole stream in that case.
+/// Reads an aggregate up to its head. If the head is unreadable, reads the whole stream, because replay must report
+/// that.
 async fn one(
     journal: &Arc<dyn Journal>,
     aggregate: &AggregateId,
@@ -148,7 +147,7 @@ async fn one(
     loop {
         let mut entries = tail.next_batch(BATCH).await;
         let is_last = entries.iter().any(|it| it.position.sequence >= head);
-        // Later events may have been decided on a later catalogue than the one that was read.
+        // Later events may have been decided on a newer catalog than the one that was read.
         entries.retain(|entry| entry.position.sequence <= end.min(head));
         lanes.take(entries).await;
         if is_last {
@@ -157,10 +156,10 @@ async fn one(
     }
 }
 
-/// The callback that gets the progress.
+/// The progress callback.
 pub type Tell<'a> = &'a mut (dyn FnMut(Progress) + Send);
 
-/// Counts what was read, and reports it.
+/// Counts the events read and reports progress.
 struct Counter<'a> {
     of: u64,
     done: u64,
@@ -196,7 +195,7 @@ pub async fn file(path: &Path, lanes: &mut Lanes, progress: Tell<'_>) -> Result<
     Ok(())
 }
 
-/// Reads the shown part of a log. Events that are not in that log are marked.
+/// Reads a subset of a log, marking events whose inclusion proof is invalid.
 pub async fn proofs(proofs: Proofs, lanes: &mut Lanes) {
     let Proofs {
         entries,

@@ -1,10 +1,10 @@
-//! Walks along aggregates of the log, and derives each event from the state before it.
+//! Walks the aggregates of the log and derives each event from the preceding state.
 //!
-//! The fold always takes the recorded event, and not the derived one. A difference is therefore
-//! reported only where it is, and later events are judged by what was recorded.
+//! The fold always applies the recorded event, not the derived one. A difference is therefore reported only where
+//! it occurs, and later events are evaluated against what was recorded.
 //!
-//! * `order`: checks that an event is the next one, and chained to the one before it
-//! * `placed`: an event with its place
+//! * `order`: checks that an event has the next version and is chained to the previous one
+//! * `placed`: an event with its position
 
 use std::sync::Arc;
 
@@ -41,11 +41,11 @@ mod placed;
 use order::Follows;
 use placed::Placed;
 
-/// Evidence that a message was changed, whatever the chain of hashes says.
+/// Evidence that a message was modified, independent of the hash chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Changed {
     SinceExport,
-    /// The proof does not hold.
+    /// The inclusion proof is invalid.
     NotSigned,
 }
 
@@ -59,8 +59,8 @@ pub struct Walk {
     unfinished_max: usize,
 }
 
-const BROKEN: &str = "the history before it does not hold together";
-const UNKNOWN: &str = "an event before it is not known to this binary";
+const BROKEN: &str = "the preceding history is inconsistent";
+const UNKNOWN: &str = "this binary does not recognize an earlier event";
 
 impl Walk {
     pub fn new(
@@ -80,7 +80,7 @@ impl Walk {
         }
     }
 
-    /// A new walk along other aggregates, with the same catalogue.
+    /// Creates a walk for other aggregates that shares this catalog.
     pub fn beside(&self) -> Self {
         Self {
             past: self.past.clone(),
@@ -93,13 +93,12 @@ impl Walk {
         }
     }
 
-    /// Notes that the catalogue reaches up to `sequence`. It is complete there for the selected
-    /// aggregates.
+    /// Records that the catalog extends to `sequence` and is complete up to there for the selected aggregates.
     pub fn catalogue_ends(&mut self, sequence: u64) {
         self.past.ends(sequence);
     }
 
-    /// Takes the next message, the `number`th of the log. The whole catalogue must come first.
+    /// Processes the next message, which is the `number`th in the log. The whole catalog must be processed first.
     pub fn take(&mut self, number: u64, entry: &Entry, changed: Option<Changed>) {
         self.findings.at(number);
         match &entry.recorded {
@@ -111,17 +110,17 @@ impl Walk {
         }
     }
 
-    /// Reports an event that is known to have been changed, by other means than the chain.
+    /// Reports an event that is known to be modified, based on evidence other than the hash chain.
     fn changed(&mut self, place: &Place, changed: Option<Changed>) {
         let (what, why) = match changed {
             None => return,
             Some(Changed::SinceExport) => (
                 What::Chain,
-                "it was changed since it was exported: its line has another `check`",
+                "the event was modified after export: its line does not match its `check`",
             ),
             Some(Changed::NotSigned) => (
                 What::Checkpoint,
-                "its place or its `proof` was changed: it was not signed for there",
+                "the event's position or `proof` was modified: the checkpoint does not contain it at this position",
             ),
         };
         self.findings.differs(place.clone(), what, why, Vec::new());
@@ -173,7 +172,7 @@ impl Walk {
         self.changed(&place, changed);
         self.findings
             .differs(place, What::Unreadable, chain(error), Vec::new());
-        // The hash of an unreadable event is known all the same, so the chain goes on.
+        // The hash of an unreadable event is still known, so the chain continues.
         let envelope = entry.raw.envelope().ok();
         history.head = envelope.and_then(|envelope| head(&envelope));
         order::settle(
@@ -194,7 +193,7 @@ impl Walk {
         self.histories.put(&subject.aggregate, history);
     }
 
-    /// Reports open doubts and unfinished executions at the end of the log.
+    /// Reports unresolved chain mismatches and unfinished executions at the end of the log.
     pub fn finish(mut self) -> Findings {
         for (aggregate, doubt) in self.histories.doubts() {
             let (number, difference) = doubt.settled(aggregate, Next::Nothing);
@@ -244,8 +243,10 @@ impl Walk {
         self.changed(&place, changed);
         match error {
             InvalidSubject::UnknownEvent(_) | InvalidSubject::Aggregate(_) => {
-                self.findings
-                    .not_rederived(place, "its kind is not known to this binary");
+                self.findings.not_rederived(
+                    place,
+                    "this binary does not recognize the event or aggregate type",
+                );
             }
             InvalidSubject::Shape(_) | InvalidSubject::Shard(_) => {
                 let why = error.to_string();
@@ -255,13 +256,13 @@ impl Walk {
         }
     }
 
-    /// Checks an event. It is derived again only if `moment` is given.
+    /// Checks an event. It is re-derived only if `moment` is provided.
     fn event(&mut self, history: &mut History, found: &Placed<'_>, moment: Option<Moment>) {
         let recorded = found.recorded;
         match order::follows(&mut self.findings, self.check, history, found) {
             Follows::Yes => {}
             Follows::No => history.fold = Fold::Broken(BROKEN),
-            // The event belongs to an unknown place, so this history is unchanged.
+            // The event belongs elsewhere, so this history is unchanged.
             Follows::IsElsewhere => return,
         }
         let number = self.findings.number();
@@ -270,7 +271,7 @@ impl Walk {
         match &history.fold {
             Fold::Broken(why) => return self.findings.not_rederived(found.place(), *why),
             Fold::Ended if !recorded.event.is_collection() => {
-                let why = "nothing follows the end";
+                let why = "no event may follow the final event";
                 self.differs(found, What::Illegal, why);
                 history.fold = Fold::Broken(BROKEN);
                 return;
@@ -305,7 +306,7 @@ impl Walk {
         history.fold = match fold.evolve(recorded) {
             Ok(fold) => fold,
             Err(why) => {
-                // An event that was decided by other rules may also need another fold.
+                // An event decided under other rules may also require a different fold.
                 if rules.is_ok() {
                     self.differs(found, What::Illegal, why);
                 } else if moment.is_none() {
@@ -324,13 +325,12 @@ impl Walk {
             .differs(found.place(), what, message, Vec::new());
     }
 
-    /// Derives an event again. Returns true for a decision that comes out as recorded.
+    /// Re-derives an event. Returns true for a decision that matches the log.
     fn derive(&mut self, fold: &Fold, found: &Placed<'_>, moment: Moment) -> bool {
         let recorded = found.recorded;
         let least = match fold {
             Fold::Execution(state) => state.catalogue(),
-            // An event of the catalogue always comes after the part of the catalogue that it was
-            // decided on.
+            // A catalog event always follows the part of the catalog that it was decided on.
             Fold::Skill(_)
             | Fold::Policy(_)
             | Fold::Hold(_)
@@ -376,8 +376,7 @@ impl Walk {
         false
     }
 
-    /// Compares the encoded events byte by byte. If the bytes differ, it reports which values
-    /// differ.
+    /// Compares the encoded events byte by byte. If they differ, reports the values that differ.
     fn is_same(&mut self, derived: Event, what: What, found: &Placed<'_>) -> bool {
         let recorded = &found.recorded.event;
         let derived = &prose::worded_as(derived, recorded);
@@ -386,7 +385,7 @@ impl Walk {
             .is_ok_and(|bytes| bytes.as_slice() == found.raw.payload.as_ref());
         let name = derived.name();
         if name != recorded.name() {
-            let why = format!("`{name}` is due");
+            let why = format!("expected `{name}`");
             self.differs(found, what, why);
             return false;
         }
@@ -396,18 +395,18 @@ impl Walk {
         let json = |event: &Event| event.to_json().unwrap_or_default();
         let changes = diff::changes(&json(derived), &json(recorded));
         let (what, why) = if changes.is_empty() {
-            (What::Encoding, "it is not encoded as it would be")
+            (What::Encoding, "the event is not encoded as expected")
         } else if what == What::Decision {
-            (what, "it comes out otherwise")
+            (what, "the re-derived decision differs")
         } else {
-            (what, "it would be recorded otherwise")
+            (what, "the input would be recorded differently")
         };
         self.findings.differs(found.place(), what, why, changes);
         false
     }
 }
 
-/// The head of a history after an event that does not decode.
+/// Returns the head of a history after an event that cannot be decoded.
 fn head(envelope: &Envelope) -> Option<Head> {
     let attributes = Attributes::from_headers(&envelope.headers).ok()?;
     Some(Head {
@@ -417,7 +416,7 @@ fn head(envelope: &Envelope) -> Option<Head> {
     })
 }
 
-/// The aggregate of a subject whose event is unknown.
+/// Returns the aggregate of a subject whose event type is unknown.
 fn unknown_events_aggregate(subject: &str) -> Option<AggregateId> {
     let tokens: Vec<&str> = subject.splitn(6, '.').collect();
     let (_, prefix) = tokens.split_last()?;

@@ -1,7 +1,6 @@
-//! The bytes of a manifest that are signed: its JSON without `signature` and without white space.
-//! Members are in the order in which JavaScript's `JSON.stringify` writes an object whose keys were
-//! inserted in the order of `localeCompare`. An integer that JavaScript would round is written with all
-//! its digits.
+//! The signed bytes of a manifest: its JSON without `signature` and without whitespace. Fields are in the order in
+//! which JavaScript's `JSON.stringify` writes an object whose keys were inserted in `localeCompare` order. An
+//! integer that JavaScript would round is written with all its digits.
 
 mod order;
 
@@ -13,26 +12,26 @@ use serde_json::{Map, Number, Value};
 
 pub use order::{Unsettled, compare};
 
-/// The reason why a manifest cannot be signed: other readers could understand it differently.
+/// The reason why a manifest cannot be signed: other implementations could interpret it differently.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoCanonicalForm {
-    #[error("the keys {left:?} and {right:?} in `{path}` {unsettled}; rename one of them")]
+    #[error("the keys {left:?} and {right:?} in `{path}` {unsettled}: rename one of them")]
     Keys {
         path: String,
         left: String,
         right: String,
         unsettled: Unsettled,
     },
-    #[error("`{path}`: {number} cannot be represented exactly; write it as a string")]
+    #[error("`{path}`: {number} cannot be represented exactly: write it as a string")]
     Number { path: String, number: String },
 }
 
-/// The bytes that a publisher signs.
+/// Returns the bytes that a publisher signs.
 pub fn canonical_bytes(manifest: &SkillManifest) -> Result<Vec<u8>, NoCanonicalForm> {
     canonical_bytes_in(Version::Lossless, manifest)
 }
 
-/// Like [`canonical_bytes`], in the given version of the encoding.
+/// Like [`canonical_bytes`], using the given version of the encoding.
 pub fn canonical_bytes_in(
     version: Version,
     manifest: &SkillManifest,
@@ -48,12 +47,12 @@ pub fn canonical_bytes_in(
     bytes(version, &value)
 }
 
-/// SHA-256 of [`canonical_bytes`]: the digest in a plan's pins.
+/// Returns the SHA-256 of [`canonical_bytes`], which is the digest in a plan's pins.
 pub fn digest(manifest: &SkillManifest) -> Result<Digest, NoCanonicalForm> {
     Ok(Digest::of(&canonical_bytes(manifest)?))
 }
 
-/// The canonical form of any JSON value.
+/// Returns the canonical form of any JSON value.
 pub fn json_bytes(value: &Value) -> Result<Vec<u8>, NoCanonicalForm> {
     bytes(Version::Lossless, value)
 }
@@ -91,7 +90,7 @@ fn write(
             })?;
             out.push_str(&text);
         }
-        // serde_json escapes what `JSON.stringify` escapes, in the same spelling.
+        // `serde_json` escapes the same characters as `JSON.stringify`, in the same way.
         Value::Null | Value::Bool(_) | Value::String(_) => out.push_str(&value.to_string()),
     }
     Ok(())
@@ -105,8 +104,8 @@ fn write_object(
 ) -> Result<(), NoCanonicalForm> {
     let mut sorted: Vec<_> = members.iter().collect();
     sorted.sort_by(|(left, _), (right, _)| order::total(left, right));
-    // Neighbours are enough: a key between two keys of unsettled order has an unsettled order with
-    // one of them.
+    // Comparing neighbors is sufficient: a key between two keys with an ambiguous order has an ambiguous order
+    // with one of them.
     for ((left, _), (right, _)) in sorted.iter().zip(sorted.iter().skip(1)) {
         compare(left, right).map_err(|unsettled| NoCanonicalForm::Keys {
             path: path.clone(),
@@ -137,8 +136,8 @@ fn within<T>(path: &mut String, token: &str, then: impl FnOnce(&mut String) -> T
     result
 }
 
-/// The number as JavaScript writes it, but never rounded: the signed number must be the one that
-/// others read.
+/// Formats a number as JavaScript does, but never rounds it, because the signed number must be the one that others
+/// read.
 fn number_text(version: Version, number: &Number) -> Option<String> {
     let text = ecmascript(number.as_f64().filter(|float| float.is_finite())?);
     if number.is_f64() {

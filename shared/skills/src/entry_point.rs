@@ -1,23 +1,26 @@
-//! Checks the entry point that a publisher names, and gives the reason for each refusal. Valid
-//! entry points are those that the catalogue's `EntryPoint` parses, except the control plane's own.
+//! Validates a manifest's entry point and explains each rejection. An entry point is valid if the catalog's
+//! `EntryPoint` parses it and it is not reserved for the control plane.
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidEntryPoint {
-    #[error("the entry point `{0}` has no scheme; write `nats:<name>`")]
+    #[error("the entry point `{0}` has no scheme: use `nats:<name>`")]
     NoScheme(String),
-    #[error("entry points `{0}:` are not supported yet; use `nats:<name>`")]
+    #[error("the entry point scheme `{0}:` is not supported yet: use `nats:<name>`")]
     NotSupportedYet(String),
-    #[error("the entry point scheme `{0}:` is unknown; use `nats:<name>`")]
+    #[error("unknown entry point scheme `{0}:`: use `nats:<name>`")]
     UnknownScheme(String),
-    /// The name is a single subject token, used unencoded, below the workspace's own subjects.
-    #[error("`{0}` is not the name of an entry point: 1 to 128 of `a-z`, `0-9`, `-` and `_`")]
+    /// The name is used unencoded as a single subject token under the workspace's subjects.
+    #[error(
+        "invalid entry point name `{0}`: use 1 to 128 characters from `a-z`, `0-9`, `-` and `_`"
+    )]
     Name(String),
-    #[error("`builtin:` belongs to the skills of the control plane, whose keys begin with `core.`")]
+    #[error(
+        "`builtin:` is reserved for the control plane's own skills, whose keys start with `core.`"
+    )]
     BuiltinOfAnother,
 }
 
-/// The longest name. It keeps a subject readable, and far below the server's limit of 4 KiB for a
-/// protocol line.
+/// The maximum name length. It keeps subjects readable and far below the server's 4 KiB limit for a protocol line.
 const NAME_BYTES_MAX: usize = 128;
 
 /// Checks the entry point of the skill `key`.
@@ -34,7 +37,7 @@ pub fn check(text: &str, key: &str) -> Result<(), InvalidEntryPoint> {
     }
 }
 
-/// True if a skill key belongs to the control plane. Nobody can install a skill with such a key.
+/// Returns true if a skill key is reserved for the control plane. Skills with such keys cannot be installed.
 pub fn is_reserved(key: &str) -> bool {
     key == "core" || key.starts_with("core.")
 }

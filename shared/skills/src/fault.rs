@@ -1,4 +1,4 @@
-//! Faults of a manifest, with the codes of the reference contract.
+//! Manifest errors, with their codes from the reference contract.
 
 use contracts::{manifest::VerificationIssue, time::Timestamp};
 use domain::schema::InvalidSchema;
@@ -11,8 +11,7 @@ use crate::{
 
 macro_rules! codes {
     ($($name:ident = $text:literal;)+) => {
-        /// The error codes of `controlPlane.skill.install`. The problem of the same code has the
-        /// HTTP status.
+        /// The error codes of `controlPlane.skill.install`. The problem with the same code defines the HTTP status.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Code { $($name),+ }
 
@@ -45,52 +44,54 @@ codes! {
     CapabilityMissing = "CAPABILITY_MISSING";
 }
 
-/// A finding, with its evidence. `Display` is the message of the issue.
+/// A verification error and its details. `Display` produces the issue message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// Only schema version 1.0.0 is understood.
-    #[error("schema version `{0}` is not supported; write `1.0.0`")]
+    /// Only schema version 1.0.0 is supported.
+    #[error("unsupported schema version `{0}`: use `1.0.0`")]
     SchemaVersion(String),
 
-    /// The manifest is the one that was requested.
-    #[error("the request asks for `{asked}`, `{member}` of the manifest is `{found}`")]
+    /// The manifest must match the request.
+    #[error("the request specifies `{asked}`, but the manifest's `{member}` is `{found}`")]
     NotAsRequested {
         member: &'static str,
         asked: String,
         found: String,
     },
-    /// `core` and `core.*` are the control plane's own.
-    #[error("skill keys that begin with `core.` are reserved; choose another than `{0}`")]
+    /// `core` and `core.*` are reserved for the control plane.
+    #[error(
+        "the skill key `{0}` is reserved: choose one that is not `core` and does not start with `core.`"
+    )]
     ReservedKey(String),
     #[error(transparent)]
     EntryPoint(#[from] InvalidEntryPoint),
-    /// A text that other documents refer to is not empty, short, and printable.
-    #[error("`{member}` must be 1 to {max} characters without white space or control characters")]
+    /// A string that other documents refer to must be non-empty, short and printable.
+    #[error("`{member}` must be 1 to {max} characters without whitespace or control characters")]
     Text { member: String, max: usize },
-    /// Files have paths inside the artifact, and none is listed twice.
-    #[error("file `{path}` of the artifact: {problem}")]
+    /// File paths must be unique and inside the artifact.
+    #[error("invalid artifact file `{path}`: {problem}")]
     ArtifactFile { path: String, problem: &'static str },
     #[error(transparent)]
     NoCanonicalForm(#[from] NoCanonicalForm),
-    /// `metadata` can be read as `SkillMetadata`.
-    #[error("metadata is not understood: {0}")]
+    /// `metadata` must parse as `SkillMetadata`.
+    #[error("invalid metadata: {0}")]
     Metadata(String),
-    /// Every schema compiles by itself.
-    #[error("`{path}` is not a usable JSON Schema: {}", source.0)]
+    /// Every schema must compile on its own.
+    #[error("`{path}` is not a valid JSON Schema: {}", source.0)]
     Schema { path: String, source: InvalidSchema },
-    /// Amounts are found by JSON pointers.
-    #[error("`{path}`: `{pointer}` is not a JSON pointer; write `` or `/member/…`")]
+    /// Amounts must be specified as JSON pointers.
+    #[error("`{path}`: invalid JSON pointer `{pointer}`: use an empty string or `/field/…`")]
     Pointer { path: String, pointer: String },
-    /// Limits let a step run at least once, and let it end.
+    /// Limits must allow a step to run at least once and to finish.
     #[error("`{path}` must be {expected}")]
     Limit {
         path: String,
         expected: &'static str,
     },
-    /// A phrase chooses a playbook, so it must not occur in every text.
-    #[error("`{path}` must have at least {min} characters that are not white space")]
+    /// A phrase selects a playbook, so it must be long enough not to match every intent.
+    #[error("`{path}` must have at least {min} non-whitespace characters")]
     Phrase { path: String, min: usize },
-    /// A playbook's draft has steps.
+    /// A playbook's draft must have steps.
     #[error("`{path}` must be an object whose `steps` is a list of at least one step")]
     PlaybookDraft { path: String },
     #[error("`{member}`: `{version}` is not a semantic version such as `1.4.0`")]
@@ -99,72 +100,80 @@ pub enum Fault {
         version: String,
     },
 
-    /// The fetched artifact is the artifact that was signed.
-    #[error("the artifact's digest is `{found}`, the manifest was signed for `{signed}`")]
+    /// The fetched artifact must be the one that was signed.
+    #[error("the artifact's digest is `{found}`, but the manifest was signed for `{signed}`")]
     ArtifactDigest { found: String, signed: String },
 
-    /// Every manifest is signed.
-    #[error("the manifest has no signature; sign it with `controlplane skill sign`")]
+    /// Every manifest must be signed.
+    #[error("the manifest is not signed: sign it with `controlplane skill sign`")]
     Unsigned,
-    #[error("signatures by `{0}` are not supported; use `ed25519` or `rsa-pss-sha256`")]
+    #[error("unsupported signature algorithm `{0}`: use `ed25519` or `rsa-pss-sha256`")]
     Algorithm(String),
-    #[error("the signature says that it is by `{stated}`, and its key is one of `{key}`")]
+    #[error("the signature specifies the algorithm `{stated}`, but its key is for `{key}`")]
     AlgorithmOfAnotherKey { stated: Algorithm, key: Algorithm },
-    #[error("the key of the signature cannot be used: {0}")]
+    #[error("the signature's key is unusable: {0}")]
     SignatureKey(InvalidPublicKey),
-    #[error("the signature is not base64")]
+    #[error("the signature is not valid base64")]
     SignatureForm,
-    #[error("the signature has {found} bytes, and one by this key has {expected}")]
+    #[error("the signature is {found} bytes, but signatures for this key are {expected} bytes")]
     SignatureLength { expected: usize, found: usize },
-    #[error("the signature does not match the manifest; sign it again after the last change")]
+    #[error("the signature does not match the manifest: sign the manifest again after changing it")]
     SignatureMismatch,
-    /// An instant outside the signed bytes can only count against a signature, never for it.
-    #[error("the signature says it is issued at {issued_at}, it is {now}; check the clocks")]
+    /// A timestamp outside the signed bytes can only cause a rejection, never establish trust.
+    #[error(
+        "the signature's issue time {issued_at} is later than the current time {now}: check the clocks"
+    )]
     SignedLater {
         issued_at: Timestamp,
         now: Timestamp,
     },
-    #[error("the signature expired at {0}; sign the manifest again")]
+    #[error("the signature expired at {0}: sign the manifest again")]
     SignatureExpired(Timestamp),
 
-    /// A publisher is trusted only if the bundle names it.
+    /// A publisher is trusted only if the policy bundle lists it.
     #[error("publisher `{0}` is not in the trust document of the active policy")]
     Publisher(String),
-    /// A key is trusted by its bytes.
-    #[error("the key of the signature is not among the keys trusted for publisher `{0}`")]
+    /// Keys are trusted by their bytes.
+    #[error("the signing key is not trusted for publisher `{0}`")]
     Key(String),
-    #[error("the key of the signature was trusted for publisher `{publisher}` until {not_after}")]
+    #[error("the signing key was trusted for publisher `{publisher}` only until {not_after}")]
     KeyRetired {
         publisher: String,
         not_after: Timestamp,
     },
-    #[error("the key of the signature is trusted for publisher `{publisher}` from {not_before} on")]
+    #[error("the signing key is not trusted for publisher `{publisher}` until {not_before}")]
     KeyNotYet {
         publisher: String,
         not_before: Timestamp,
     },
-    /// A name outside the signed bytes can only count against a signature, never for it.
-    #[error("the signature calls its key `{stated}`, the trust document calls it `{trusted}`")]
+    /// A key ID outside the signed bytes can only cause a rejection, never establish trust.
+    #[error(
+        "the signature's key ID is `{stated}`, but the trust document lists this key as `{trusted}`"
+    )]
     KeyName { stated: String, trusted: String },
-    #[error("provenance `{provenance}` is not accepted from publisher `{publisher}`")]
+    #[error("provenance `{provenance}` is not trusted for publisher `{publisher}`")]
     Provenance {
         provenance: String,
         publisher: String,
     },
 
-    #[error("the skill needs a version of the contracts, and this control plane states none")]
+    #[error(
+        "the skill requires a specific contracts version, but this control plane does not report one"
+    )]
     ContractsSpecUnknown,
-    #[error("the skill needs contracts {needed} or newer, this control plane has {found}")]
+    #[error("the skill requires contracts {needed} or newer, but this control plane has {found}")]
     ContractsSpecTooOld { needed: String, found: String },
-    #[error("the skill needs contracts {needed} or older, this control plane has {found}")]
+    #[error("the skill requires contracts {needed} or older, but this control plane has {found}")]
     ContractsSpecTooNew { needed: String, found: String },
-    #[error("the skill needs a version of the control plane, and this one states none")]
+    #[error(
+        "the skill requires a specific control plane version, but this control plane does not report one"
+    )]
     ControlPlaneUnknown,
-    #[error("the skill needs control plane {needed} or newer, this one is {found}")]
+    #[error("the skill requires control plane {needed} or newer, but this one is {found}")]
     ControlPlaneTooOld { needed: String, found: String },
-    #[error("the skill needs control plane {needed} or older, this one is {found}")]
+    #[error("the skill requires control plane {needed} or older, but this one is {found}")]
     ControlPlaneTooNew { needed: String, found: String },
-    #[error("the skill needs the capability `{0}`, which this control plane does not have")]
+    #[error("the skill requires the capability `{0}`, which this control plane does not provide")]
     Capability(String),
 }
 
@@ -211,8 +220,8 @@ impl Fault {
         }
     }
 
-    /// JSON pointer to the faulty place in the manifest. Empty if the fault concerns the manifest
-    /// as a whole.
+    /// Returns a JSON pointer to the invalid value in the manifest. It is empty if the error applies to the whole
+    /// manifest.
     pub fn path(&self) -> String {
         let dotted = |member: &str| format!("/{}", member.replace('.', "/"));
         match self {

@@ -1,5 +1,4 @@
-//! Keys in the forms that people and documents use: public keys as SPKI or raw, private keys of
-//! Ed25519 as PKCS #8 in PEM.
+//! Key formats: public keys as SPKI or raw bytes, and Ed25519 private keys as PKCS #8 in PEM.
 
 mod public;
 mod spelling;
@@ -16,16 +15,17 @@ use ed25519_dalek::{
 pub use public::{Algorithm, BadSignature, InvalidPublicKey, PublicKey, public_key_from_text};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("a private key is an Ed25519 key as PKCS #8 in PEM (`-----BEGIN PRIVATE KEY-----`)")]
+#[error(
+    "invalid private key: expected an Ed25519 key as PKCS #8 in PEM (`-----BEGIN PRIVATE KEY-----`)"
+)]
 pub struct InvalidPrivateKey;
 
-/// Makes a key of 32 bytes from a cryptographic random source.
+/// Creates a key from 32 cryptographically random bytes.
 pub fn keygen(random: [u8; 32]) -> SigningKey {
     SigningKey::from_bytes(&random)
 }
 
-/// The key in PKCS #8 version 1, which every tool reads. The text is wiped from memory when it is
-/// dropped.
+/// Encodes the key as PKCS #8 version 1, which every tool supports. The string is zeroized on drop.
 pub fn private_key_pem(key: &SigningKey) -> Result<Zeroizing<String>, InvalidPrivateKey> {
     let pair = KeypairBytes {
         secret_key: key.to_bytes(),
@@ -39,7 +39,7 @@ pub fn private_key_from_pem(pem: &str) -> Result<SigningKey, InvalidPrivateKey> 
     SigningKey::from_pkcs8_pem(pem).map_err(|_| InvalidPrivateKey)
 }
 
-/// The key as SPKI in base64, on one line.
+/// Encodes the key as single-line base64 SPKI.
 pub fn public_key_text(key: &VerifyingKey) -> Result<String, InvalidPublicKey> {
     let der = key
         .to_public_key_der()

@@ -1,4 +1,4 @@
-//! The place of an event among the others of its history.
+//! Checks the order of the events in a history.
 
 use contracts::subject::AggregateId;
 
@@ -12,16 +12,15 @@ use crate::{
     selection::Check,
 };
 
-/// The place of an event in its history.
+/// Whether an event continues its history.
 pub(super) enum Follows {
     Yes,
     No,
-    /// The event belongs to another place, so this history is unchanged.
+    /// The event belongs elsewhere, so this history is unchanged.
     IsElsewhere,
 }
 
-/// Checks that the event is the next version. Faults of its headers are reported, but do not
-/// break the history.
+/// Checks that the event has the next version. Header errors are reported but do not break the history.
 pub(super) fn follows(
     findings: &mut Findings,
     check: Check,
@@ -61,18 +60,18 @@ pub(super) fn follows(
     Follows::Yes
 }
 
-/// Reports the event that is missing, or the one that does not belong here.
+/// Reports a missing or misplaced event.
 fn out_of_turn(findings: &mut Findings, found: &Placed<'_>, expected: u64) -> Follows {
     let version = found.recorded.version();
     if !integrity::is_in_place(found.recorded) {
         if !found.is_named {
-            let why = "its subject was changed: its id is that of another place";
+            let why = "the event's subject was modified: its ID belongs to a different subject";
             findings.differs(found.place(), What::Id, why, Vec::new());
         }
         return Follows::IsElsewhere;
     }
     if version < expected {
-        let why = format!("version {version} stands where {expected} is due");
+        let why = format!("expected version {expected}, found {version}");
         findings.differs(found.place(), What::Version, why, Vec::new());
         return Follows::No;
     }
@@ -82,17 +81,17 @@ fn out_of_turn(findings: &mut Findings, found: &Placed<'_>, expected: u64) -> Fo
         ..found.place()
     };
     let why = if expected + 1 == version {
-        format!("it is not there: version {version} stands in its place")
+        format!("the event is missing: found version {version} instead")
     } else {
         let last = version - 1;
-        format!("it is not there, nor what follows it up to version {last}")
+        format!("the events from this version through version {last} are missing")
     };
     findings.differs(missing, What::Version, why, Vec::new());
     Follows::No
 }
 
-/// Reports which of two events was changed, if two do not agree. Returns whether there were
-/// any.
+/// If two events have a pending chain mismatch, reports which one was modified. Returns whether there was a
+/// mismatch.
 pub(super) fn settle(
     findings: &mut Findings,
     history: &mut History,
@@ -107,8 +106,8 @@ pub(super) fn settle(
     true
 }
 
-/// Checks that the event is chained to the one before it. If not, the next event shows which of
-/// the two was changed.
+/// Checks that the event is chained to the previous one. If it is not, the next event reveals which of the two was
+/// modified.
 fn chained(findings: &mut Findings, history: &mut History, found: &Placed<'_>) {
     let hash = history.head.as_ref().map(|head| head.hash);
     let named = found.recorded.attributes.prev_hash;

@@ -1,4 +1,4 @@
-//! An event with its place in the log.
+//! An event with its position in the log.
 
 use contracts::{position::Position, record::Recorded};
 use journal::stored::Raw;
@@ -9,7 +9,7 @@ pub(super) struct Placed<'a> {
     pub position: Position,
     pub recorded: &'a Recorded,
     pub raw: &'a Raw,
-    /// True if a difference already says that the event was changed.
+    /// True if the event has already been reported as modified.
     pub is_named: bool,
 }
 

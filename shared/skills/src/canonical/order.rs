@@ -1,10 +1,9 @@
-//! The order of keys in an object: that of JavaScript's `localeCompare` in the root locale, which
-//! is the root collation of CLDR, as far as all implementations agree.
+//! The order of keys in an object. It is the order of JavaScript's `localeCompare` in the root locale (the CLDR
+//! root collation), wherever all implementations agree.
 //!
-//! Implementations do not agree on ideographs. Builds of ICU have one of two orders for them (by radical and
-//! stroke, as Node.js does, or by code point), and the first changes with the Unicode version. Some
-//! keys also compare as equal, so they stay in the order in which the signer happened to insert
-//! them. Keys whose order depends on either are [`Unsettled`].
+//! Implementations disagree on ideographs. ICU builds order them either by radical and stroke, as Node.js does, or
+//! by code point, and the first order changes with the Unicode version. Some keys also compare as equal, so they
+//! stay in the order in which the signer inserted them. Keys whose order depends on either case are [`Unsettled`].
 
 use std::{array, cmp::Ordering, fmt, sync::LazyLock};
 
@@ -14,7 +13,7 @@ use icu_collator::{
 };
 use unicode_normalization::UnicodeNormalization as _;
 
-/// The reason why the order in which two keys were signed cannot be known.
+/// The reason why the signing order of two keys is ambiguous.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unsettled {
     Equal,
@@ -24,15 +23,15 @@ pub enum Unsettled {
 impl fmt::Display for Unsettled {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Equal => "sort as equal, so they have no order to be signed in",
+            Self::Equal => "sort as equal, so their signing order is ambiguous",
             Self::Ideographs => {
-                "differ first in an ideograph, and implementations do not agree on the order of those"
+                "first differ in an ideograph, and implementations sort ideographs differently"
             }
         })
     }
 }
 
-/// The order of two different keys in an object.
+/// Compares two different keys in an object.
 pub fn compare(left: &str, right: &str) -> Result<Ordering, Unsettled> {
     if array_index(left).is_some() || array_index(right).is_some() {
         return Ok(total(left, right));
@@ -47,10 +46,10 @@ pub fn compare(left: &str, right: &str) -> Result<Ordering, Unsettled> {
     Ok(order)
 }
 
-/// A total order of all keys, which agrees with [`compare`] wherever that has an answer.
+/// Compares keys by a total order that agrees with [`compare`] wherever that succeeds.
 pub(super) fn total(left: &str, right: &str) -> Ordering {
-    // JavaScript lists keys that are array indices first and by number, whatever the order of
-    // their insertion; only the others keep the order they were sorted into.
+    // JavaScript lists array-index keys first, in numeric order, regardless of insertion order. Only the other
+    // keys keep their sorted order.
     match (array_index(left), array_index(right)) {
         (Some(left), Some(right)) => left.cmp(&right),
         (Some(_), None) => Ordering::Less,
@@ -59,7 +58,7 @@ pub(super) fn total(left: &str, right: &str) -> Ordering {
     }
 }
 
-/// The largest array index of ECMAScript: 2³² − 2.
+/// The largest ECMAScript array index: 2³² − 2.
 const ARRAY_INDEX_MAX: u32 = u32::MAX - 1;
 
 fn array_index(key: &str) -> Option<u32> {
@@ -67,9 +66,8 @@ fn array_index(key: &str) -> Option<u32> {
     (index <= ARRAY_INDEX_MAX && index.to_string() == key).then_some(index)
 }
 
-/// Compares two keys by the root collation. Printable ASCII, of which nearly all keys consist,
-/// needs no Unicode table: the digests that plans are pinned to must not change with a Unicode
-/// version.
+/// Compares two keys by the root collation. Nearly all keys are printable ASCII, which is compared without Unicode
+/// tables, because the digests that plans are pinned to must not change with the Unicode version.
 fn collated(left: &str, right: &str) -> Ordering {
     if is_printable_ascii(left) && is_printable_ascii(right) {
         return collated_ascii(left, right);
@@ -79,11 +77,12 @@ fn collated(left: &str, right: &str) -> Ordering {
         .map_or(Ordering::Equal, |collator| collator.compare(left, right))
 }
 
-/// The root collation. `None` if its data were left out of the build, and then no order is settled.
+/// The root collation. It is `None` if the build omits its data, in which case every order that needs it is
+/// ambiguous.
 static WHOLE: LazyLock<Option<CollatorBorrowed<'static>>> =
     LazyLock::new(|| collator(Strength::Tertiary));
 
-/// The root collation without regard to accents and case.
+/// The root collation, ignoring accents and case.
 static LETTERS: LazyLock<Option<CollatorBorrowed<'static>>> =
     LazyLock::new(|| collator(Strength::Primary));
 
@@ -97,7 +96,7 @@ fn is_printable_ascii(text: &str) -> bool {
     text.bytes().all(|byte| matches!(byte, b' '..=b'~'))
 }
 
-/// The printable ASCII characters in the order of CLDR's root collation, each letter once.
+/// The printable ASCII characters in CLDR root collation order, with each letter listed once.
 const ROOT_ORDER: &[u8; 69] =
     b" _-,;:!?.'\"()[]{}@*/\\&#%`^+<=>|~$0123456789abcdefghijklmnopqrstuvwxyz";
 
@@ -112,8 +111,8 @@ static WEIGHTS: LazyLock<[Option<usize>; 128]> = LazyLock::new(|| {
     })
 });
 
-/// Compares by character without regard to case, over the whole length. After that, lower case
-/// comes before upper case at the first difference.
+/// Compares the whole strings case-insensitively. Ties are broken at the first difference in case, with lower case
+/// first.
 fn collated_ascii(left: &str, right: &str) -> Ordering {
     let weights = &*WEIGHTS;
     let weight = |byte: u8| weights.get(usize::from(byte)).copied().flatten();
@@ -122,8 +121,8 @@ fn collated_ascii(left: &str, right: &str) -> Ordering {
     primary.then_with(|| left.bytes().map(upper).cmp(right.bytes().map(upper)))
 }
 
-/// True if the first letters that differ are ideographs in both keys. Accents and case count only
-/// if all letters are the same.
+/// Returns true if the first differing letters are ideographs in both keys. Accents and case matter only if all
+/// letters are equal.
 fn ideographs_decide(left: &str, right: &str) -> bool {
     if left.is_ascii() || right.is_ascii() {
         return false;
@@ -153,7 +152,7 @@ fn at_ideograph(text: &str) -> Option<(&str, char, &str)> {
     Some((before, ideograph, rest.get(ideograph.len_utf8()..)?))
 }
 
-/// True for characters of the Han script, with its radicals and numerals. The text must be in NFKD.
+/// Returns true for characters of the Han script, including radicals and numerals. The text must be in NFKD.
 fn is_ideograph(c: char) -> bool {
     matches!(
         c,
