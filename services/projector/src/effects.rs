@@ -1,5 +1,5 @@
-//! The effects of steps, found by their inputs. They let a voter see that the same was done recently, or
-//! waits too.
+//! The effects of steps, indexed by their inputs. They show an approver that an identical step ran recently or is
+//! also pending.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,10 +17,11 @@ use contracts::{
     time::Timestamp,
 };
 
-/// Separates a step's id from its generation in the name of an earlier effect. No step id contains it.
+/// The separator between a step's ID and its generation in the row name of an earlier effect. Step IDs cannot
+/// contain it.
 const GENERATION_MARK: char = '#';
 
-/// The id of the step that a row belongs to.
+/// Returns the ID of the step that a row belongs to.
 pub fn step_of(row: &str) -> &str {
     row.split_once(GENERATION_MARK)
         .map_or(row, |(step, _)| step)
@@ -29,11 +30,11 @@ pub fn step_of(row: &str) -> &str {
 /// The effects of one execution, computed from its events.
 #[derive(Debug, Default)]
 pub struct Effects {
-    /// The steps that change something.
+    /// The steps that have side effects.
     steps: BTreeMap<StepId, Changing>,
-    /// The steps whose current state is not stored yet.
+    /// The steps whose current state has not been stored yet.
     changed: BTreeSet<StepId>,
-    /// The effects of reopened steps that are not stored yet, each with the name of its row.
+    /// The effects of reopened steps that have not been stored yet, each with its row name.
     superseded: Vec<(String, Stands)>,
 }
 
@@ -41,26 +42,26 @@ pub struct Effects {
 struct Changing {
     action: Digest,
     stands: Option<Stands>,
-    /// True if an attempt may have taken effect. No later failure takes that back.
+    /// Whether an attempt may have taken effect. A later failure does not clear this.
     in_doubt: bool,
-    /// How often the step was reopened.
+    /// The number of times the step was reopened.
     generation: u32,
 }
 
-/// The state of a step that waits, is in progress, or is done.
+/// The state of a step that is pending, in progress or completed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stands {
-    /// A digest that is the same for every step with this action and these inputs.
+    /// A digest shared by all steps with the same action and inputs.
     pub alike: Digest,
     pub status: AlikeStatus,
     pub since: Timestamp,
 }
 
 impl Effects {
-    /// Applies the next event of an unbroken history.
+    /// Applies the next event of an intact history.
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "only what says something of a step's effect counts here"
+        reason = "only events that affect a step's effect are relevant here"
     )]
     pub fn take(&mut self, event: &Event) {
         match event {
@@ -98,7 +99,7 @@ impl Effects {
         }
     }
 
-    /// Takes the word of a person. A step that is to be done again stays as it was.
+    /// Applies an operator's resolution. A step that is resolved with `retry` is left unchanged.
     fn resolved(&mut self, it: &StepResolved) {
         let so = match it.resolution {
             Resolution::Done => Some((AlikeStatus::Completed, it.resolved_at)),
@@ -111,7 +112,7 @@ impl Effects {
         self.ended(&it.step_id, so);
     }
 
-    /// Moves the step's effect to a row of its own, which the next run does not change.
+    /// Moves the step's effect to a separate row, which the next run does not modify.
     fn reopened(&mut self, id: &StepId) {
         let Some(step) = self.steps.get_mut(id) else {
             return;
@@ -124,7 +125,7 @@ impl Effects {
         self.changed.insert(id.clone());
     }
 
-    /// Closes every step that waits or is in progress.
+    /// Closes every step that is pending or in progress.
     pub fn end(&mut self, at: Timestamp) {
         let open = self.steps.iter().filter(|(_, step)| step.is_open());
         let open: Vec<StepId> = open.map(|(id, _)| id.clone()).collect();

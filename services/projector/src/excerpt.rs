@@ -1,18 +1,19 @@
-//! Excerpts of inputs for lists. An excerpt has every member while there is room, and shortens long texts.
+//! Excerpts of inputs for lists. An excerpt includes as many fields as its size limit allows, and truncates long
+//! strings.
 
 use contracts::canonical::decimal;
 use serde_json::{Map, Value};
 
-/// The approximate size of all texts together.
+/// The approximate maximum total size of all strings.
 const BYTES_MAX: usize = 4096;
 
-/// The maximum number of characters of a text: enough to tell what it is about.
+/// The maximum number of characters per string, which is enough to recognize its content.
 const CHARS_MAX: usize = 200;
 
-/// The maximum number of items of a list.
+/// The maximum number of items per list.
 const ITEMS_MAX: usize = 10;
 
-/// Returns an excerpt of the value, and whether anything is left out.
+/// Returns an excerpt of the value, and whether anything was truncated.
 pub fn of(value: &Value) -> (Value, bool) {
     let mut excerpt = Excerpt {
         left: BYTES_MAX,
@@ -35,7 +36,7 @@ impl Excerpt {
                 value.clone()
             }
             Value::String(text) => {
-                // A number that has to be shortened is shown as a string.
+                // A truncated number is shown as a string.
                 let number = decimal::digits(text).filter(|_| text.len() > CHARS_MAX);
                 let text = number.unwrap_or(text);
                 let mut short: String = text.chars().take(CHARS_MAX).collect();

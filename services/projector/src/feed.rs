@@ -1,17 +1,16 @@
-//! Live feeds: first the stored events, then new ones as the projection reads them.
+//! Live feeds, which send stored events first and then new events as the projection reads them.
 //!
-//! A process follows the log once for all its readers. A reader that is too slow is disconnected, and resumes
-//! with the last event id it received. A reader whose credential has changed has to connect again with the
-//! new one.
+//! Each process follows the log once on behalf of all its clients. A slow client is disconnected and resumes from
+//! the last event ID it received. A client whose credential has changed must reconnect with the new one.
 //!
-//! * [`execution`]: the events of one execution, until it ends
-//! * [`workspace`]: the events of a workspace, or those that change what a caller may vote on
-//! * [`watch`]: the queues that bring newly stored events to readers
-//! * [`parameters`]: the parameters of a feed, and the position where a reader resumes
-//! * [`credential`]: the check that a reader may read on
-//! * [`places`]: the limits on feeds at once, and on feeds that read stored events
-//! * [`progress`]: progress reports of workers, which are not events
-//! * [`page`]: a page of stored events while it is sent to its reader
+//! * [`execution`]: the events of one execution, until it finishes
+//! * [`workspace`]: the events of a workspace, or those that change a caller's pending approvals
+//! * [`watch`]: the queues that deliver newly stored events to clients
+//! * [`parameters`]: a feed's parameters and resume position
+//! * [`credential`]: revalidation of a client's credential
+//! * [`places`]: limits on concurrent feeds, and on feeds that are reading stored events
+//! * [`progress`]: progress reports from workers, which are not events
+//! * [`page`]: a page of stored events that is being sent to a client
 
 use std::{sync::Arc, time::Duration};
 
@@ -43,20 +42,20 @@ pub mod workspace;
 
 mod credential;
 
-/// The time between heartbeats. Most proxies wait longer before they close a silent connection.
+/// The heartbeat interval, which is shorter than the idle timeout of most proxies.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
-/// The last comment to a reader that is disconnected because it has fallen behind.
-const TOO_SLOW: &str = "too slow: go on with `Last-Event-ID`";
+/// The final SSE comment sent to a client that is disconnected for falling behind.
+const TOO_SLOW: &str = "too slow: reconnect with `Last-Event-ID`";
 
-/// The last comment to a reader if stored events cannot be read.
-const UNREADABLE: &str = "cannot be read now: go on with `Last-Event-ID`";
+/// The final SSE comment sent if stored events cannot be read.
+const UNREADABLE: &str = "events are temporarily unavailable: reconnect with `Last-Event-ID`";
 
-/// The last comment to a reader of stored events when the service stops.
+/// The final SSE comment sent to a client that is reading stored events when the service stops.
 const STOPPING: &str = "stopping";
 
-/// The maximum number of bytes and events handed on before readers get a chance to take some. A batch can be
-/// many times larger than the queue of one reader.
+/// The maximum number of bytes and events to enqueue before yielding, so that clients can drain their queues. A
+/// batch can be many times larger than one client's queue.
 const HANDED_ON_BYTES: usize = 1024 * 1024;
 const HANDED_ON_EVENTS: usize = 512;
 
@@ -69,7 +68,7 @@ pub struct Feeds {
 }
 
 impl Feeds {
-    /// Hands newly stored events to the readers that watch them.
+    /// Delivers newly stored events to the subscribed clients.
     pub async fn publish(
         &self,
         entries: Vec<Entry>,
@@ -86,8 +85,7 @@ impl Feeds {
             let Ok(recorded) = entry.recorded else {
                 continue;
             };
-            // The task yields before it sends, so that readers can empty their queues before a large event
-            // comes.
+            // Yield before sending, so that clients can drain their queues before a large event arrives.
             let is_much = handed_on + bytes > HANDED_ON_BYTES || count >= HANDED_ON_EVENTS;
             if handed_on > 0 && is_much {
                 (handed_on, count) = (0, 0);
@@ -106,8 +104,8 @@ impl Feeds {
     }
 }
 
-/// Formats an event as a message. The id of the message is the position its reader has then reached. `status`
-/// is that of the event's execution after it.
+/// Formats an event as an SSE message whose ID is the position that the client has then reached. `status` is the
+/// execution's status after the event.
 fn message(
     reached: &Positions,
     position: Position,
@@ -125,9 +123,9 @@ fn message(
         }
         Err(error) => {
             let (id, reason) = (recorded.id(), chain(&error));
-            tracing::error!(reason, %id, "an event cannot be told as a CloudEvent");
+            tracing::error!(reason, %id, "failed to encode an event as a CloudEvent");
             message.comment(format!(
-                "the event {id} cannot be told: see the log of the projector"
+                "failed to encode event {id}: see the projector's logs"
             ))
         }
     }

@@ -1,4 +1,4 @@
-//! The rows of events, and of aggregates computed from their events.
+//! Rows for events, and for the aggregates derived from them.
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
@@ -40,7 +40,7 @@ use serde_json::Value;
 
 use crate::excerpt;
 
-/// An event as it was written, readable or not.
+/// An event as it was written, whether or not it can be decoded.
 #[derive(Debug)]
 pub struct EventRow<'e> {
     pub ordinal: i64,
@@ -48,16 +48,16 @@ pub struct EventRow<'e> {
     pub raw: &'e Raw,
     pub subject: Option<Cow<'e, Subject>>,
     pub time: Option<Timestamp>,
-    /// The time by the broker's clock.
+    /// The time the event was stored, according to the broker's clock.
     pub stored_at: Option<Timestamp>,
     pub hash: Digest,
     pub fault: Option<String>,
-    /// The state of the execution after this event, or `None` if the event belongs to no execution.
+    /// The execution's state after this event, or `None` if the event does not belong to an execution.
     pub standing: Option<Standing>,
-    /// The requester as JSON. It is stored only for events that may change who can vote, because no query
-    /// needs it for others.
+    /// The requester as JSON. It is stored only for events that may change who can vote, because queries do not
+    /// need it for other events.
     pub requester: Option<Arc<str>>,
-    /// The step that the event is about.
+    /// The step that the event refers to.
     pub step: Option<&'e StepId>,
 }
 
@@ -65,11 +65,11 @@ pub struct EventRow<'e> {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Standing {
     pub status: Status,
-    /// The requester, or `None` if the history is broken.
+    /// The requester, or `None` if the history is corrupt.
     pub requester: Option<Arc<Actor>>,
 }
 
-/// The requester of an execution, who is the same after each of its events.
+/// The requester of an execution, which is the same for all of its events.
 #[derive(Debug, Clone)]
 pub struct Requester {
     pub actor: Arc<Actor>,
@@ -120,7 +120,7 @@ impl<'e> EventRow<'e> {
     }
 }
 
-/// An execution, with its blocks that wait for votes.
+/// An execution and its pending approvals.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ExecutionRow {
     pub workspace: WorkspaceId,
@@ -138,14 +138,14 @@ pub struct ApprovalRow {
     pub asked: Option<VoteSubject>,
 }
 
-/// The subject of a vote, as a list shows it.
+/// The details of a step awaiting approval, as shown in a list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct VoteSubject {
     pub uses: Pin,
     pub action: ActionName,
     pub amount: Option<Amount>,
     pub inputs: Option<Value>,
-    /// True if part of the inputs is left out.
+    /// Whether the inputs were truncated.
     pub is_cut: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caller_disconnected_at: Option<Timestamp>,
@@ -177,7 +177,7 @@ impl VoteSubject {
 }
 
 impl ExecutionRow {
-    /// The skills that the execution's plan uses.
+    /// Returns the skills that the execution's plan uses.
     pub fn skills(&self) -> BTreeSet<SkillKey> {
         let steps = self.record.steps.iter().flatten();
         steps.map(|step| step.uses.key.clone()).collect()
@@ -202,7 +202,7 @@ impl ExecutionRow {
     }
 }
 
-/// An execution with a long history as its readers see it, and the last event it contains.
+/// The cached record of an execution with a long history, and the last event it reflects.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RecordRow {
     pub head: Head,
@@ -225,7 +225,7 @@ pub struct SkillRow {
 }
 
 impl SkillRow {
-    /// Builds the row of a built-in skill. Its version is 0, because no events are written about it.
+    /// Builds the row of a built-in skill. Its version is 0, because it has no events.
     pub fn builtin(workspace: &WorkspaceId, skill: &InstalledSkill) -> Self {
         Self {
             workspace: workspace.clone(),
@@ -240,8 +240,8 @@ impl SkillRow {
         }
     }
 
-    /// Builds a row for each version of a key. A version stays installed in the list even if it is requested
-    /// again.
+    /// Builds a row for each version of a skill. An installed version remains listed as installed even if it is
+    /// requested again.
     pub fn all(workspace: &WorkspaceId, skill: &Skill) -> Vec<Self> {
         let version = skill.head.map_or(0, |head| head.version);
         let mut rows: Vec<Self> = Vec::new();
@@ -285,7 +285,7 @@ impl SkillRow {
     }
 }
 
-/// A schedule as it was defined last.
+/// The latest definition of a schedule.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ScheduleRow {
     pub workspace: WorkspaceId,
@@ -320,10 +320,10 @@ pub struct PolicyRow {
 }
 
 impl PolicyRow {
-    /// Builds the rows from the events of a workspace's policies.
+    /// Builds the rows from a workspace's policy events.
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "a policy's subjects hold only these events; the broker refuses others"
+        reason = "a policy's subjects contain only these events; the broker rejects others"
     )]
     pub fn all(workspace: &WorkspaceId, events: &[Recorded]) -> Vec<Self> {
         let mut rows: Vec<Self> = Vec::new();
@@ -365,7 +365,7 @@ impl PolicyRow {
     }
 }
 
-/// Returns the last request for a bundle, which is the one that an answer belongs to.
+/// Returns the latest request for a bundle, which is the one that the verifier's result applies to.
 fn asked_for<'r>(rows: &'r mut [PolicyRow], hash: &Digest) -> Option<&'r mut PolicyRow> {
     rows.iter_mut().rev().find(|row| row.request.hash == *hash)
 }

@@ -1,4 +1,4 @@
-//! The Merkle tree over each stream. Only some of its heights are stored.
+//! The Merkle tree of each stream. Only some of its levels are stored.
 
 use std::ops::Range;
 
@@ -8,13 +8,12 @@ use sqlx::SqliteConnection;
 
 use super::write::signed;
 
-/// The number of heights from one stored level to the next: a stored subtree covers 256 stored subtrees below
-/// it, or 256 events. A row for 256 events costs next to nothing, and reading 256 hashes takes a fraction of
-/// a millisecond.
+/// The height difference between stored levels. A stored subtree covers 256 stored subtrees below it, or 256
+/// events. One row per 256 events is negligible, and reading 256 hashes takes a fraction of a millisecond.
 const STORED_EVERY: u32 = 8;
 
-/// Stores the subtrees that became complete while a stream grew from `from` to `to` events. If events are
-/// missing, no further subtree is stored.
+/// Stores the subtrees that were completed as a stream grew from `from` to `to` events. Stops if events are
+/// missing.
 pub(super) async fn grow(
     connection: &mut SqliteConnection,
     stream: StreamId,
@@ -33,7 +32,11 @@ pub(super) async fn grow(
             let node = Node { height, number };
             let Some(hash) = worked_out(connection, stream, node, below).await? else {
                 let stream = stream.name();
-                tracing::error!(stream, number, "events are missing: there is no evidence");
+                tracing::error!(
+                    stream,
+                    number,
+                    "events are missing from the read model: evidence is unavailable"
+                );
                 return Ok(());
             };
             sqlx::query(
@@ -49,7 +52,7 @@ pub(super) async fn grow(
     }
 }
 
-/// Returns the hash over a range of events, or `None` if some are missing.
+/// Returns the Merkle hash of a range of events, or `None` if some are missing.
 pub(super) async fn over(
     connection: &mut SqliteConnection,
     stream: StreamId,
@@ -86,10 +89,10 @@ async fn stored(
     height: u32,
     Range { start, end }: Range<u64>,
 ) -> Result<Vec<Digest>, sqlx::Error> {
-    // SQLite returns all hashes as one text, because each single row would have to pass from its thread to
-    // this one.
+    // Fetch all hashes as one string, because each row would otherwise cross from SQLite's thread to this one
+    // separately.
     if height == 0 {
-        // The first event of a stream has the sequence 1.
+        // The first event of a stream has sequence number 1.
         let events = "SELECT group_concat(lower(hex(hash)), '') FROM (SELECT hash FROM events \
                       WHERE stream = ? AND sequence > ? AND sequence <= ? ORDER BY sequence)";
         let events = sqlx::query_scalar(events)
@@ -110,7 +113,7 @@ async fn stored(
     Ok(read(subtrees.fetch_one(connection).await?))
 }
 
-/// Parses digests that are written without separators. `None` means that there are none.
+/// Parses concatenated digests. `None` yields an empty list.
 fn read(digests: Option<String>) -> Vec<Digest> {
     let digests = digests.unwrap_or_default().into_bytes();
     let (digests, _) = digests.as_chunks::<64>();

@@ -1,4 +1,4 @@
-//! The number of waiting executions of all workspaces, by what they wait for.
+//! Counts of waiting executions across all workspaces, by what they are waiting for.
 
 use contracts::operations::execution::WaitingFor;
 use sqlx::SqliteConnection;
@@ -6,8 +6,8 @@ use telemetry::metrics::reading::Waiting;
 
 use super::write::bits;
 
-/// The condition is that of a partial index, which contains only waiting executions. The result has at most
-/// one row for each combination of waits.
+/// The condition matches a partial index that contains only waiting executions. The result has at most one row for
+/// each combination of wait reasons.
 const COUNT: &str = "SELECT waits, COUNT(*) FROM executions WHERE waits <> 0 GROUP BY waits";
 
 pub async fn waiting(connection: &mut SqliteConnection) -> Result<Waiting, sqlx::Error> {

@@ -1,6 +1,6 @@
-//! Writes a batch, all or nothing: its events, the rows that follow from them, and the positions reached.
+//! Writes a batch atomically: its events, the rows derived from them, and the new positions.
 //!
-//! * `execution`: the tables beside the row of an execution
+//! * `execution`: the auxiliary tables of an execution
 //! * `incident`: incidents
 //! * `schedule`: schedules
 
@@ -33,13 +33,13 @@ mod execution;
 mod incident;
 mod schedule;
 
-/// The numbers of rows that a statement may have. There are few sizes, so that each statement is prepared
-/// once. The sizes are large, because each statement makes a trip to another thread and back.
+/// The allowed row counts of a statement. There are few sizes, so that each statement is prepared only once. They
+/// are large, because each statement costs a round trip to another thread.
 const CHUNKS: [usize; 9] = [256, 128, 64, 32, 16, 8, 4, 2, 1];
 
-/// The text of a statement for each size in [`CHUNKS`]. `OR FAIL` stops at a fault and keeps the rows before
-/// it. That is safe because the caller rolls back the whole transaction, and it saves SQLite from preparing
-/// to undo the single statement.
+/// The SQL of a statement for each size in [`CHUNKS`]. `OR FAIL` stops at an error and keeps the preceding rows.
+/// This is safe because the caller rolls back the whole transaction, and it saves SQLite from preparing a
+/// statement-level rollback.
 struct Chunked([String; CHUNKS.len()]);
 
 static INSERT_EVENTS: LazyLock<Chunked> = LazyLock::new(|| {
@@ -66,8 +66,8 @@ static UPSERT_EXECUTIONS: LazyLock<Chunked> = LazyLock::new(|| {
     )
 });
 
-/// Selects the events of an execution. The inner query sorts without the large columns, which are then read
-/// event by event. Its `LIMIT` keeps SQLite from dropping the order as useless.
+/// Selects the events of an execution. The inner query sorts without the large columns, which are then read one
+/// event at a time. Its `LIMIT` stops SQLite from optimizing the sort away.
 const EVENTS_OF_EXECUTION: &str = "SELECT subject, headers, payload FROM \
     (SELECT ordinal AS place FROM events INDEXED BY events_of_aggregate \
      WHERE workspace = ? AND kind = ? AND aggregate = ? ORDER BY version, ordinal LIMIT -1) \
@@ -77,8 +77,8 @@ const EVENTS_OF_OTHER: &str = "SELECT subject, headers, payload FROM events \
     INDEXED BY events_by_version WHERE kind <> 'execution' \
     AND workspace = ? AND kind = ? AND aggregate = ? ORDER BY version, ordinal";
 
-/// Finds which of many executions already have events. An execution that begins has none, unless its first
-/// event was written twice.
+/// Finds which of several executions already have events. A new execution has none, unless its first event was
+/// written twice.
 static FIND_AGGREGATES: LazyLock<Chunked> = LazyLock::new(|| {
     Chunked::new(
         "WITH wanted (workspace, aggregate) AS (",
@@ -109,20 +109,22 @@ impl Chunked {
 
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
-    #[error("the read model cannot be written")]
+    #[error("cannot write to the read model")]
     Sql(#[from] sqlx::Error),
-    #[error("a row cannot be written as JSON")]
+    #[error("cannot serialize a row as JSON")]
     Json(#[from] serde_json::Error),
-    /// Two processes would each write only a part of the rows.
+    /// Another process is writing to the same database. Each would write only some of the rows.
     #[error(
-        "another process has moved `{stream}` on in this database: run one projector per database"
+        "another process has advanced `{stream}` in this database: run only one projector per database"
     )]
     OtherWriter { stream: String },
-    #[error("the read model was made from a log with a stream `{0}`, which this log does not have")]
+    #[error(
+        "the read model was built from a different log: stream `{0}` does not exist in this one"
+    )]
     OtherLog(String),
 }
 
-/// A transaction that holds the write lock from its start.
+/// A transaction that acquires the write lock when it starts.
 pub struct Write<'c> {
     transaction: Transaction<'c, Sqlite>,
 }
@@ -133,7 +135,7 @@ pub async fn begin(connection: &mut SqliteConnection) -> Result<Write<'_>, Write
     })
 }
 
-/// Returns the position up to which each stream of this log was read.
+/// Returns the position up to which each of the log's streams has been read.
 pub async fn positions(
     connection: &mut SqliteConnection,
     streams: &[StreamId],
@@ -166,7 +168,7 @@ pub async fn last_ordinal(connection: &mut SqliteConnection) -> Result<i64, Writ
     Ok(last.unwrap_or(0))
 }
 
-/// Moves the rest of the write-ahead log into the file, which is then complete by itself.
+/// Checkpoints the write-ahead log and closes the connection, leaving a self-contained database file.
 pub async fn close(mut connection: SqliteConnection) -> Result<(), WriteError> {
     sqlx::query("PRAGMA wal_checkpoint(TRUNCATE)")
         .execute(&mut connection)
@@ -188,7 +190,7 @@ pub async fn event_at(
     Ok(found.and_then(|(subject, hash)| Some((subject, digest(hash)?))))
 }
 
-/// Reads a digest from its stored form.
+/// Converts a digest from its stored form.
 pub(super) fn digest(bytes: Vec<u8>) -> Option<Digest> {
     bytes.try_into().ok().map(Digest::from_bytes)
 }
@@ -204,8 +206,8 @@ pub(super) fn raw(row: &SqliteRow) -> Result<Raw, WriteError> {
 }
 
 impl Write<'_> {
-    /// Streams the events of an aggregate in the order of their versions. If a version was written twice, the
-    /// event that was stored first comes first.
+    /// Streams an aggregate's events in version order. If a version was written twice, its events are returned in
+    /// storage order.
     pub fn events_of(&mut self, aggregate: &AggregateId) -> BoxStream<'_, Result<Raw, WriteError>> {
         let select = match aggregate.kind() {
             AggregateKind::Execution => EVENTS_OF_EXECUTION,
@@ -255,7 +257,7 @@ impl Write<'_> {
         Ok(aggregates)
     }
 
-    /// Returns true if a version of an aggregate is stored. The aggregate must not be an execution.
+    /// Returns whether a version of an aggregate is stored. The aggregate must not be an execution.
     pub async fn has_version(
         &mut self,
         aggregate: &AggregateId,
@@ -306,7 +308,7 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Extends the Merkle trees by the events stored since `before`.
+    /// Extends the Merkle trees with the events stored since `before`.
     pub async fn trees(&mut self, before: &Positions, to: &Positions) -> Result<(), WriteError> {
         for Position { stream, sequence } in to.iter() {
             let before = before.get(stream);
@@ -315,7 +317,7 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Writes the rows of executions. A row only moves to a later version of its aggregate.
+    /// Writes execution rows. A row is only ever updated to a later version of its aggregate.
     pub async fn executions(&mut self, rows: &[ExecutionRow]) -> Result<(), WriteError> {
         for chunk in chunks(rows) {
             let mut query = sqlx::query(UPSERT_EXECUTIONS.of(chunk.len()));
@@ -389,7 +391,7 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Writes the requests for bundles. If a request is already stored, only its state changes.
+    /// Writes bundle activation requests. For a request that is already stored, only the status is updated.
     pub async fn policies(&mut self, rows: &[PolicyRow]) -> Result<(), WriteError> {
         for row in rows {
             let changed = sqlx::query(
@@ -428,8 +430,8 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Advances each stream from the position that this process has reached. Fails if another process has
-    /// moved it.
+    /// Advances each stream from the position that this process last reached. Fails if another process has changed
+    /// it.
     pub async fn advance(&mut self, from: &Positions, to: &Positions) -> Result<(), WriteError> {
         for reached in to.iter() {
             let (stream, before) = (reached.stream.name(), from.get(reached.stream));
@@ -482,7 +484,7 @@ impl<'e> Words<'e> {
     }
 }
 
-/// Encodes headers as a JSON list of pairs. Nearly all need no escaping, and skip the general encoder.
+/// Encodes headers as a JSON list of pairs. Almost no headers need escaping, so most bypass the general encoder.
 fn json(headers: &[(String, String)]) -> Result<String, WriteError> {
     let push = |text: &str, json: &mut String| {
         // Checking every byte is faster than stopping at the first match.
@@ -520,11 +522,10 @@ fn chunks<T>(mut rows: &[T]) -> impl Iterator<Item = &[T]> {
     })
 }
 
-/// The bit of an execution with a step that may have been done. A person who knows the outcome has to report
-/// it.
+/// The bit for an execution that has a step with an unknown outcome, which an operator must resolve.
 pub(super) const IN_DOUBT: i64 = 1 << 32;
 
-/// The time of a run, unless it was left out.
+/// Returns the scheduled time of a run, unless it was skipped.
 fn scheduled_at(run: &Occurrence) -> Option<i64> {
     run.after.is_none().then(|| run.at.as_millis())
 }
@@ -545,14 +546,15 @@ pub(super) fn bits<'a>(waits: impl IntoIterator<Item = &'a WaitingFor>) -> i64 {
     waits.into_iter().fold(0, |bits, wait| bits | bit(wait))
 }
 
-/// Folds a text for searching. The search ignores case, and whether a letter such as `ü` is written as one
-/// character or as two.
+/// Normalizes text for searching. The search ignores case and Unicode composition, such as whether `ü` is one code
+/// point or two.
 pub(super) fn folded(text: &str) -> String {
     let lower = text.nfkc().collect::<String>().to_lowercase();
     lower.nfc().collect()
 }
 
-/// Converts a sequence or version for SQLite, which has only signed integers. They stay far below 2⁶³.
+/// Converts a sequence number or version for SQLite, which has only signed integers. These values stay far below
+/// 2⁶³.
 pub(super) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }

@@ -14,12 +14,11 @@ use tokio::time::Instant;
 
 use crate::api::Api;
 
-/// The time between checks while no events come. A silent feed ends at most this long after its credential
-/// was revoked.
+/// The interval between checks on an idle feed. Such a feed ends at most this long after its credential is revoked.
 pub const CHECK_EVERY: Duration = Duration::from_secs(5);
 
-/// The time for which a check stays valid. A change to the files of principals may take as long to be
-/// noticed. Each check verifies a signature, and events are many.
+/// How long the result of a check is cached. A change to the principals files can take this long to be noticed.
+/// Each check verifies a signature, which is too expensive to do for every event.
 const STANDS_FOR: Duration = Duration::from_secs(1);
 
 pub struct Credential {
@@ -41,7 +40,7 @@ impl Credential {
         }
     }
 
-    /// Returns true if the credential still belongs to the same principal, with the same grants.
+    /// Returns whether the credential still identifies the same principal with the same grants.
     pub async fn stands(&self) -> bool {
         if self.stood_at().elapsed() < STANDS_FOR {
             return true;
@@ -55,7 +54,7 @@ impl Credential {
     }
 
     fn stood_at(&self) -> MutexGuard<'_, Instant> {
-        // A panic cannot leave an instant half-written.
+        // A panic cannot leave an `Instant` half-written.
         self.stood_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,7 +1,7 @@
-//! The feed of one execution: its history from the log itself, page by page, then new events.
+//! The feed of one execution, which pages through its history directly from the log and then sends new events.
 //!
-//! However long the history is, a reader holds only one page, and the events that have come since that page
-//! was read.
+//! Regardless of the history's length, a feed holds only one page in memory, plus the events that arrived since
+//! that page was read.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
@@ -45,11 +45,11 @@ use crate::{
     sight::Sight,
 };
 
-/// The time that a page waits for the read model, which usually has its events within milliseconds.
+/// The maximum time a page waits for the read model, which usually has its events within milliseconds.
 const STATUS_WITHIN: Duration = Duration::from_millis(500);
 
-/// Streams complete `CloudEvents` until the execution has ended: all of them, or those after `after`. A
-/// reader who resumes after the end gets a 204, which tells a browser not to connect again.
+/// Streams an execution's events as complete `CloudEvents`, from the beginning or from `after`, until it finishes.
+/// A client that resumes after the end receives a 204, which tells a browser not to reconnect.
 pub async fn watch(
     api: &Api,
     principal: &Principal,
@@ -106,26 +106,26 @@ pub async fn watch(
     Ok(Sse::new(events).keep_alive(heartbeat).into_response())
 }
 
-/// The feed of one reader.
+/// The feed of one client.
 struct Feed {
     host: Arc<Host>,
     reader: Reader,
     reached: Reached,
     feeds: Arc<Feeds>,
     aggregate: AggregateId,
-    /// The position up to which the reader has received everything.
+    /// The position up to which the client has received all events.
     after: Positions,
     phase: Phase,
-    /// The events of the last page that are not sent yet.
+    /// The events of the last page that have not been sent yet.
     unread: Page<(Position, Recorded, Option<Status>)>,
     /// The head of the last event that was read.
     head: Option<Head>,
-    /// True if the execution has ended with that event.
+    /// Whether that event finished the execution.
     ended: bool,
-    /// True if nothing more is sent.
+    /// Whether the feed is closed.
     over: bool,
     sight: Sight,
-    /// The detail in which the reader sees payloads. It depends on the requester, who is not known at first.
+    /// How much of the payloads the client may see. It depends on the requester, which is initially unknown.
     payloads: Payloads,
     credential: Credential,
     place: Place,
@@ -133,9 +133,9 @@ struct Feed {
 }
 
 enum Phase {
-    /// The events after the head are not read yet.
+    /// The events after the head have not been read yet.
     Reading,
-    /// The history was read, and new events are received.
+    /// The history has been read, and the feed is receiving new events.
     Live(Watch),
 }
 
@@ -144,13 +144,13 @@ impl Feed {
         matches!(self.phase, Phase::Reading)
     }
 
-    /// Reads up to the first event that is new to the reader. A fault on the way becomes an answer of its
-    /// own, because the feed has not begun yet.
+    /// Reads up to the first event that the client has not seen. The feed has not started yet, so a failure is
+    /// returned as an ordinary error response.
     async fn begin(&mut self) -> Result<(), Problem> {
         let mut turn = self.place.first_turn().await?;
         self.head = self.told_before().await?;
         if self.head.is_some() {
-            // The first event names the requester, but is not read again.
+            // The first event identifies the requester, but it is not read again.
             let requester = self.reader.requester(&self.aggregate).await;
             let requester = requester.map_err(|error| unreadable(&error))?;
             self.payloads = self.sight.payloads(requester.as_ref());
@@ -164,8 +164,8 @@ impl Feed {
         }
     }
 
-    /// Returns the event before the last one that the reader has received, so that the log is read only from
-    /// there. The last one is read again, because it may be the event that ends the execution.
+    /// Returns the predecessor of the last event that the client received, so that reading the log can start there.
+    /// The last event is reread, because it may be the one that finishes the execution.
     async fn told_before(&mut self) -> Result<Option<Head>, Problem> {
         let stream = self.host.journal.stream_count().stream_of(&self.aggregate);
         let sequence = self.after.get(stream);
@@ -174,13 +174,13 @@ impl Feed {
         before.map_err(|error| unreadable(&error))
     }
 
-    /// Returns the next message, or `None` if the feed is over or the reader may not read on.
+    /// Returns the next message, or `None` if the feed is closed or the client's credential is no longer valid.
     async fn next(&mut self) -> Option<Message> {
         loop {
             if self.over || !self.credential.stands().await {
                 return None;
             }
-            // Progress goes first, because the end of the step would overtake it.
+            // Send progress first, so that the step's completion does not overtake it.
             if let Some(message) = self.progress.as_mut().and_then(ProgressWatch::ready) {
                 return Some(message);
             }
@@ -199,7 +199,7 @@ impl Feed {
                         () = shutdown.cancelled() => return None,
                     };
                     if let Err(problem) = read {
-                        tracing::warn!(code = %problem.code, "a feed cannot be read on");
+                        tracing::warn!(code = %problem.code, "failed to read the next page of a feed");
                         return Some(self.over(UNREADABLE));
                     }
                     continue;
@@ -216,7 +216,7 @@ impl Feed {
                     () = sleep(CHECK_EVERY) => continue,
                 },
             };
-            // The credential may have been revoked while nothing came.
+            // The credential may have been revoked while the feed was idle.
             if !self.credential.stands().await {
                 return None;
             }
@@ -236,7 +236,7 @@ impl Feed {
         Message::default().comment(why)
     }
 
-    /// Reads the next page as soon as it is this reader's turn.
+    /// Waits for this client's turn and then reads the next page.
     async fn read_on(&mut self) -> Result<(), Problem> {
         match self.place.next_turn().await {
             Some(turn) => self.read(turn).await,
@@ -246,7 +246,7 @@ impl Feed {
 
     /// Reads the next page of the history.
     async fn read(&mut self, turn: Turn) -> Result<(), Problem> {
-        // The watch begins before the page is read, so that no event is lost between the two.
+        // Subscribe before reading the page, so that no event is lost in between.
         let live = self.feeds.watches.of_execution(&self.aggregate);
         let page = self.host.journal.page(&self.aggregate, self.head.as_ref());
         let page = page.await.map_err(log::refusal)?;
@@ -275,8 +275,8 @@ impl Feed {
         Ok(())
     }
 
-    /// Returns the status of the execution after each of these events. It is empty while the read model lags
-    /// far behind, because the events themselves need not wait for it.
+    /// Returns the execution's status after each of these events. The result is empty if the read model is lagging,
+    /// so that the events are not delayed.
     async fn statuses(&self, events: &[(Position, Recorded)]) -> Vec<Status> {
         let (Some((_, first)), Some((last, _))) = (events.first(), events.last()) else {
             return Vec::new();
@@ -291,16 +291,15 @@ impl Feed {
         found.unwrap_or_default()
     }
 
-    /// Returns true if the read model has found the history broken. No events follow then.
+    /// Returns whether the read model has found the history to be corrupt, in which case no more events follow.
     async fn is_corrupt(&self) -> Result<bool, Problem> {
         let found = self.reader.status(&self.aggregate).await;
         let status = found.map_err(|error| unreadable(&error))?;
         Ok(status == Some(Status::Corrupt))
     }
 
-    /// Returns the message for a new event. An event that was already read is not sent again, but it may be
-    /// the one that ends the execution. If events are missing before this one, they are all read from the
-    /// log.
+    /// Returns the message for a new event. An event that was already read is not resent, but it may be the one
+    /// that finishes the execution. If there is a gap before this event, the missing events are read from the log.
     fn told(&mut self, item: &NewEvent) -> Option<Message> {
         let status = item.standing.as_ref().map(|standing| standing.status);
         let head = item.recorded.head();
@@ -309,7 +308,7 @@ impl Feed {
             return None;
         }
         if head.version > read + 1 {
-            // An event is missing. The id of this message would move the reader past it for good.
+            // An event is missing. This message's ID would make the client skip it permanently.
             self.phase = Phase::Reading;
             return None;
         }
@@ -321,15 +320,15 @@ impl Feed {
         Some(self.shown(item.position, &item.recorded, status))
     }
 
-    /// Formats an event as a message. An execution is in one stream, so the event's own position is enough to
-    /// resume.
+    /// Formats an event as a message. An execution is stored in one stream, so the event's own position is enough
+    /// to resume.
     fn shown(&self, position: Position, recorded: &Recorded, status: Option<Status>) -> Message {
         let reached = position.into();
         message(&reached, position, recorded, self.payloads, status)
     }
 }
 
-/// Returns true if only a retry can follow an event in an unbroken history.
+/// Returns whether an event in an intact history finishes the execution, so that only a retry can follow.
 fn ends(event: &Event) -> bool {
     if let Event::PlanRejected(rejected) = event {
         return rejected.is_final;

@@ -1,4 +1,4 @@
-//! A part of an execution's history, without reading the rest of it.
+//! Reads part of an execution's history without loading the rest.
 
 use contracts::{ids::StepId, plan::Status, record::Recorded, subject::AggregateId};
 use futures::TryStreamExt as _;
@@ -7,7 +7,8 @@ use sqlx::{QueryBuilder, Row as _, Sqlite};
 use super::{ReadError, Reader, word};
 use crate::database::write::{raw, signed};
 
-/// The size of the payloads at which a page ends. One more event may follow, so every page has one.
+/// The payload size at which a page ends. The last event may exceed it, so that a page always contains at least one
+/// event.
 const PAGE_BYTES: usize = 4 * 1024 * 1024;
 
 /// A filter for the events of an execution.
@@ -15,13 +16,13 @@ const PAGE_BYTES: usize = 4 * 1024 * 1024;
 pub struct Wanted<'a> {
     pub aggregate: &'a AggregateId,
     pub step: Option<&'a StepId>,
-    /// The version after which the page begins.
+    /// The version after which the page starts.
     pub after: u64,
     /// The maximum number of events on the page. `None` returns all of them.
     pub limit: Option<u32>,
 }
 
-/// Events with the status of their execution after each, and whether more follow.
+/// A page of events, each with the execution's status after it, and whether more events follow.
 #[derive(Debug, Default)]
 pub struct Part {
     pub events: Vec<(Recorded, Status)>,
@@ -30,7 +31,7 @@ pub struct Part {
 
 impl Reader {
     pub async fn trace(&self, wanted: Wanted<'_>) -> Result<Part, ReadError> {
-        // The inner query needs the index alone. Only the events of the page are read from the table.
+        // The inner query uses only the index. Only the page's events are read from the table.
         let mut query = QueryBuilder::<Sqlite>::new(
             "SELECT subject, headers, payload, status FROM (SELECT ordinal AS place",
         );
@@ -55,7 +56,7 @@ impl Reader {
             let raw = raw(&row)?;
             bytes += raw.payload.len();
             let status: Option<String> = row.try_get("status")?;
-            // An event that cannot be read has broken the history, and the log says how.
+            // An undecodable event means that the history is corrupt. The log has the details.
             let (Ok(recorded), Some(status)) = (raw.decode(), status) else {
                 break;
             };
@@ -64,7 +65,7 @@ impl Reader {
         Ok(part)
     }
 
-    /// Returns the status of an execution after each of `count` events that follow the version `after`.
+    /// Returns the execution's status after each of the `count` events that follow version `after`.
     pub async fn statuses(
         &self,
         aggregate: &AggregateId,
@@ -80,7 +81,8 @@ impl Reader {
     }
 }
 
-/// Adds the events that follow a version. In an unbroken history, the version of an event is its place.
+/// Adds the condition that selects the events after a version. In an intact history, an event's version equals its
+/// position.
 fn beyond(query: &mut QueryBuilder<Sqlite>, aggregate: &AggregateId, after: u64) {
     const OF_AGGREGATE: &str = " FROM events INDEXED BY events_of_aggregate WHERE workspace = ";
     let of_this = |query: &mut QueryBuilder<Sqlite>| {

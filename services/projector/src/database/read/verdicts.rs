@@ -1,4 +1,4 @@
-//! The recorded verdicts on executions, for judging them again.
+//! The recorded verdicts of executions, loaded for re-evaluation.
 
 use contracts::{event::EventName, position::Positions, time::Timestamp};
 use futures::TryStreamExt as _;
@@ -12,10 +12,10 @@ use super::{
 };
 use crate::database::write::raw;
 
-/// The bytes of events that are read at once. The last execution may exceed the limit.
+/// The maximum number of event bytes read at once. The last execution may exceed the limit.
 const BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The events that are needed to judge a verdict again.
+/// The events needed to re-evaluate a verdict.
 pub const JUDGED: &[EventName] = &[
     EventName::PlanCompiled,
     EventName::PlanVerified,
@@ -23,7 +23,7 @@ pub const JUDGED: &[EventName] = &[
     EventName::StepStarted,
 ];
 
-/// The same without the plan, which is long.
+/// The same events without the plan, which is large.
 pub const RAN: &[EventName] = &[
     EventName::PlanVerified,
     EventName::StepJudged,
@@ -34,7 +34,7 @@ pub const RAN: &[EventName] = &[
 #[derive(Debug)]
 pub struct OnRecord {
     pub place: Place,
-    /// The events, in the order in which they were stored.
+    /// The events, in storage order.
     pub events: Vec<Raw>,
 }
 
@@ -42,14 +42,14 @@ pub struct OnRecord {
 #[derive(Debug)]
 pub struct Verdicts {
     pub executions: Vec<OnRecord>,
-    /// True if older executions follow.
+    /// Whether there are older executions.
     pub more: bool,
     pub position: Positions,
 }
 
 impl Reader {
-    /// Returns the verdicts of `limit` executions, or of fewer if their events are large. `names` are the
-    /// events that are read of each.
+    /// Returns the verdicts of `limit` executions, or fewer if their events are large. `names` selects the events
+    /// to read for each execution.
     pub async fn verdicts(
         &self,
         names: &[EventName],

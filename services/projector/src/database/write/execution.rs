@@ -1,4 +1,4 @@
-//! The tables beside the row of an execution. Each write replaces what was stored before.
+//! The auxiliary tables of an execution. Each write replaces the previous data.
 
 use std::sync::LazyLock;
 
@@ -31,7 +31,7 @@ static UPSERT_EFFECTS: LazyLock<Chunked> = LazyLock::new(|| {
 });
 
 impl Write<'_> {
-    /// Writes the effects of steps that wait, are in progress, or are done.
+    /// Writes the effects of steps that are pending, in progress or completed.
     pub async fn effects(
         &mut self,
         rows: &[(&AggregateId, String, Stands)],
@@ -67,7 +67,7 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Writes an execution as its readers see it, in place of its earlier state.
+    /// Writes an execution's record, replacing the previous one.
     pub async fn record(
         &mut self,
         aggregate: &AggregateId,
@@ -92,8 +92,7 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Removes the record of an execution whose history is broken. The log itself shows what is wrong with
-    /// it.
+    /// Removes the record of an execution whose history is corrupt. Queries then report the problem from the log.
     pub async fn no_record(&mut self, aggregate: &AggregateId) -> Result<(), WriteError> {
         sqlx::query("DELETE FROM records WHERE workspace = ? AND execution = ?")
             .bind(aggregate.workspace().as_str())
@@ -103,7 +102,7 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Writes the skills of plans that have none stored.
+    /// Writes the skills used by plans that have none stored yet.
     pub async fn execution_skills(
         &mut self,
         rows: &[(&AggregateId, SkillKey)],
@@ -131,7 +130,7 @@ impl Write<'_> {
         Ok(())
     }
 
-    /// Replaces the open blocks of an execution.
+    /// Replaces the pending approvals of an execution.
     pub async fn approvals(&mut self, row: &ExecutionRow) -> Result<(), WriteError> {
         let id = row.record.execution_id.to_string();
         for delete in [
@@ -209,7 +208,7 @@ impl Write<'_> {
     }
 }
 
-/// Lists the names of those who may vote and those who may not, each pair once.
+/// Returns the distinct names that determine who may and may not vote, each with its kind.
 fn names<'a>(
     row: &'a ExecutionRow,
     approval: &'a ApprovalRow,

@@ -1,15 +1,16 @@
-//! Incidents. Their events come in the order of their versions, so each changes only its own rows.
+//! Incident rows. Incident events arrive in version order, so each one updates only its own rows.
 
 use contracts::{event::Event, ids::EventId, record::Recorded};
 
 use super::{Write, WriteError, signed};
 
 impl Write<'_> {
-    /// Stores an incident, or its end.
+    /// Stores an incident or its resolution.
     pub async fn incident(&mut self, recorded: &Recorded) -> Result<(), WriteError> {
         let aggregate = &recorded.subject.aggregate;
         let query = if let Event::IncidentRaised(raised) = &recorded.event {
-            // A version that was written twice is an incident of its own, and the first one counts.
+            // If a version was written twice, the first event wins. The duplicate is reported as a separate
+            // incident.
             sqlx::query(
                 "INSERT INTO incidents (workspace, subject, version, code, cause, about, event, \
                  service, raised_at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING",
