@@ -1,4 +1,4 @@
-//! The figures, with their conditions.
+//! The benchmark report: the figures and the conditions they were measured under.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +14,7 @@ use crate::{
     usage::{Usage, Used},
 };
 
-/// The result of a measurement, with its conditions.
+/// The result of a benchmark run and its conditions.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Report {
@@ -23,9 +23,9 @@ pub struct Report {
     pub figures: Figures,
     pub raw_appends_per_second: Option<f64>,
     pub events_per_execution: f64,
-    /// Size in the streams of the log, as the broker counts it.
+    /// The size in the log's streams, as reported by the broker.
     pub stored_bytes_per_execution: f64,
-    /// Resident memory at the end, by process.
+    /// The resident memory of each process at the end of the run.
     pub memory_mib: BTreeMap<String, f64>,
     pub rounds: Vec<Round>,
     #[serde(skip)]
@@ -36,7 +36,7 @@ pub struct Report {
 #[serde(rename_all = "camelCase")]
 pub struct Conditions {
     pub executions: u32,
-    /// Executions at once. Absent if they were submitted at a fixed rate.
+    /// The number of concurrent executions. Absent if they were submitted at a fixed rate.
     pub concurrency: Option<u32>,
     pub rate: Option<u32>,
     pub plan: Width,
@@ -44,23 +44,23 @@ pub struct Conditions {
     pub size: Size,
     pub through: Through,
     pub over: String,
-    /// `process` or `disk`: what an acknowledged event survives.
+    /// `process` or `disk`: the kind of failure that an acknowledged event survives.
     pub durability: String,
-    /// The number of servers of each broker.
+    /// The number of servers in each broker.
     #[serde(default = "one")]
     pub servers: u8,
     pub streams: u8,
-    /// Absent if the services were measured too: consumers keep their state on disk then.
+    /// Absent if the services were also measured, in which case consumer state is on disk.
     pub consumer_state: Option<ConsumerState>,
     pub events_before: u64,
     pub cores: usize,
-    /// The load average over one minute, before the measurement began.
+    /// The one-minute load average before the measurement started.
     pub machine_load: String,
     /// `release` or `debug`.
     pub build: String,
 }
 
-/// The machine and the build that a measurement runs on.
+/// The machine and build that a benchmark runs on.
 pub struct Machine {
     pub cores: usize,
     pub load: String,
@@ -79,26 +79,26 @@ impl Machine {
     }
 }
 
-/// The number of servers in older reports, from when there was no choice.
+/// Returns the server count for older reports, which do not have the field.
 fn one() -> u8 {
     1
 }
 
-/// The median over all rounds, for each figure separately.
+/// The median of each figure across all rounds.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Figures {
     pub executions_per_second: Option<f64>,
-    /// CPU time of nats-server and all services, without the process that submits.
+    /// CPU time of nats-server and all services, excluding the load generator.
     pub cpu_ms_per_execution: Option<f64>,
     pub cpu_ms_by_process: BTreeMap<String, f64>,
     pub client_cpu_ms_per_execution: Option<f64>,
-    /// Time from submission to the end.
+    /// Time from submission to completion.
     pub latency_ms: Option<Percentiles>,
-    /// Time from submission to the answer, which means that the first event is stored.
+    /// Time from submission to the response, at which point the first event is stored.
     pub submit_ms: Option<Percentiles>,
-    /// Submissions of all rounds that a limit refused, counted at a fixed rate only. `unanswered`
-    /// counts those without an answer in time.
+    /// Rate-limited submissions across all rounds, counted only in fixed-rate runs. `unanswered` counts submissions
+    /// that timed out.
     #[serde(default)]
     pub refused: u64,
     #[serde(default)]
@@ -107,7 +107,7 @@ pub struct Figures {
     pub floor_cpu_ms_per_execution: Option<f64>,
     pub floor_cpu_ms_by_process: BTreeMap<String, f64>,
     pub floor_latency_ms: Option<Percentiles>,
-    /// Ratios compare the services with the bare traffic of the same round.
+    /// Each ratio compares the services with the baseline of the same round.
     pub cpu_ratio: Option<f64>,
     pub throughput_ratio: Option<f64>,
     pub latency_ratio: Option<f64>,
@@ -129,7 +129,7 @@ pub struct Percentiles {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Measured {
-    /// Executions that ended.
+    /// The number of completed executions.
     #[serde(default)]
     pub executions: u64,
     #[serde(default)]
@@ -169,8 +169,8 @@ impl Percentiles {
 }
 
 impl Measured {
-    /// Counts only the processes that did the work: those of the services, or those of the bare
-    /// traffic.
+    /// Computes a round's figures, counting only the processes that did the work: either the services' or the
+    /// baseline's.
     pub fn of(timings: &Timings, before: &Usage, after: &Usage) -> Self {
         #[expect(clippy::cast_precision_loss, reason = "far below 2^52")]
         let number = timings.to_end.len().max(1) as f64;
@@ -268,7 +268,7 @@ fn by_process<'a>(of: &(impl Iterator<Item = &'a Measured> + Clone)) -> BTreeMap
         .collect()
 }
 
-/// The median. For an even number of values, the mean of the middle two.
+/// Returns the median. For an even number of values, this is the mean of the middle two.
 fn middle(of: impl Iterator<Item = f64>) -> Option<f64> {
     let mut sorted: Vec<f64> = of.filter(|it| it.is_finite()).collect();
     sorted.sort_by(f64::total_cmp);

@@ -1,4 +1,4 @@
-//! The report as text, in columns.
+//! Formats a report as a text table.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -10,7 +10,7 @@ use crate::{
     report::{Conditions, Percentiles, Report},
 };
 
-/// Processes in the order in which an execution passes through them.
+/// The processes, in the order in which an execution passes through them.
 const PROCESSES: [&str; 7] = [
     "nats-server",
     "intake",
@@ -41,8 +41,8 @@ impl Display for Conditions {
             build,
         } = self;
         let pace = match (concurrency, rate) {
-            (_, Some(rate)) => format!("{rate} a second"),
-            (Some(concurrency), None) => format!("{concurrency} at once"),
+            (_, Some(rate)) => format!("{rate} per second"),
+            (Some(concurrency), None) => format!("concurrency {concurrency}"),
             (None, None) => String::new(),
         };
         let steps = count(size.steps.into(), "step");
@@ -52,7 +52,7 @@ impl Display for Conditions {
         };
         let plan = match plan {
             Width::Sequence => "in sequence",
-            Width::Parallel => "at once",
+            Width::Parallel => "in parallel",
         };
         let through = match through {
             Through::Builtin => "the built-in skill",
@@ -64,13 +64,13 @@ impl Display for Conditions {
         )?;
         writeln!(
             f,
-            "durability {durability}, servers {servers}, streams {streams}, {events_before} events \
-             before; {cores} cores, load {machine_load}, {build} build"
+            "durability {durability}, servers {servers}, streams {streams}, {events_before} existing \
+             events; {cores} cores, load {machine_load}, {build} build"
         )?;
         match consumer_state {
-            Some(ConsumerState::File) => writeln!(f, "consumers have their state on disk"),
+            Some(ConsumerState::File) => writeln!(f, "consumer state on disk"),
             Some(ConsumerState::Memory) => {
-                writeln!(f, "consumers have their state in the memory of one server")
+                writeln!(f, "consumer state in memory on a single server")
             }
             None => Ok(()),
         }
@@ -80,22 +80,18 @@ impl Display for Conditions {
 impl Display for Report {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.conditions)?;
-        row(
-            f,
-            "",
-            ["services", "bare traffic", "ratio"].map(str::to_owned),
-        )?;
+        row(f, "", ["services", "baseline", "ratio"].map(str::to_owned))?;
         let figures = &self.figures;
         line(
             f,
-            "executions a second",
+            "executions per second",
             figures.executions_per_second,
             figures.floor_executions_per_second,
             figures.throughput_ratio,
         )?;
         line(
             f,
-            "CPU of an execution, ms",
+            "CPU per execution, ms",
             figures.cpu_ms_per_execution,
             figures.floor_cpu_ms_per_execution,
             figures.cpu_ratio,
@@ -107,28 +103,33 @@ impl Display for Report {
             both(f, &format!("  {process}"), ours, bare)?;
         }
         let (ours, bare) = (figures.latency_ms, figures.floor_latency_ms);
-        percentiles(f, "submission to end, ms", ours, bare)?;
-        percentiles(f, "submission to answer, ms", figures.submit_ms, None)?;
+        percentiles(f, "end-to-end latency, ms", ours, bare)?;
+        percentiles(f, "submit latency, ms", figures.submit_ms, None)?;
         let client = figures.client_cpu_ms_per_execution;
-        both(f, "CPU of who submits, ms", client, None)?;
+        both(f, "client CPU per execution, ms", client, None)?;
         for (what, number) in [
-            ("refused for a limit (429)", figures.refused),
-            ("without an answer in time", figures.unanswered),
+            ("rate-limited (429)", figures.refused),
+            ("timed out", figures.unanswered),
         ] {
             if number > 0 {
                 row(f, what, [number.to_string(), String::new(), String::new()])?;
             }
         }
-        both(f, "raw appends a second", None, self.raw_appends_per_second)?;
+        both(
+            f,
+            "raw appends per second",
+            None,
+            self.raw_appends_per_second,
+        )?;
         let some = |figure: f64| Some(figure).filter(|figure| *figure > 0.0);
         both(
             f,
-            "events of an execution",
+            "events per execution",
             some(self.events_per_execution),
             None,
         )?;
         let bytes = some(self.stored_bytes_per_execution);
-        both(f, "bytes stored of an execution", bytes, None)?;
+        both(f, "bytes stored per execution", bytes, None)?;
         for (name, memory) in &self.memory_mib {
             if !name.starts_with("floor ") {
                 both(f, &format!("memory of {name}, MiB"), Some(*memory), None)?;

@@ -1,18 +1,18 @@
-//! The measurements of a number of executions, and the size of the log.
+//! The timings of a batch of executions, and the size of the log.
 
 use std::time::Duration;
 
-/// The measurements of a number of executions.
+/// The timings of a batch of executions.
 #[derive(Debug, Clone, Default)]
 pub struct Timings {
     pub all: Duration,
-    /// Times from submission to the end.
+    /// Times from submission to completion.
     pub to_end: Vec<Duration>,
-    /// Times from submission to the answer, which means that the first event is stored.
+    /// Times from submission to the response, at which point the first event is stored.
     pub to_answer: Vec<Duration>,
-    /// Submissions that a limit refused, counted at a fixed rate only. Nothing of them is stored.
+    /// Rate-limited submissions, counted only in fixed-rate runs. Nothing is stored for them.
     pub refused: u64,
-    /// Submissions without an answer in time. They may have begun an execution.
+    /// Submissions that timed out. They may still have started an execution.
     pub unanswered: u64,
 }
 
@@ -26,9 +26,9 @@ impl Timings {
 /// The size of the log.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct LogSize {
-    /// The number of events, including the archived ones.
+    /// The number of events, including archived ones.
     pub events: u64,
-    /// The number of live events, and their bytes.
+    /// The number of live events. `live_bytes` is their total size.
     pub live: u64,
     pub live_bytes: u64,
 }

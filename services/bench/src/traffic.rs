@@ -1,12 +1,12 @@
-//! The bare message traffic of an execution. It measures the cost of the same messages between the same
-//! number of processes for the broker and its client alone, without our code. The cost of the services is
+//! The baseline: an execution's message traffic without any service logic. It measures what the same messages cost
+//! between the same number of processes in the broker and its client library alone. The cost of the services is
 //! reported as a ratio to this floor.
 //!
-//! Each part runs in its own process. The first process appends the first event of each execution, and that
-//! event wakes the next process, as it does with the real services. Appends carry the guards of the log, and
-//! deliveries are acknowledged. Nothing is encoded, hashed, folded, decided or checked.
+//! Each part runs in its own process. The first process appends the first event of each execution, and that event
+//! wakes the next process, as with the real services. Appends use the log's optimistic concurrency checks, and
+//! deliveries are acknowledged. Nothing is encoded, hashed, folded, decided or validated.
 //!
-//! Deliberately absent: users, retries, and everything else that makes the real system correct.
+//! The baseline deliberately omits authentication, retries, and everything else that makes the real system correct.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -39,26 +39,26 @@ use tokio::{
 
 use crate::pattern::{Part, Pattern};
 
-/// The most unacknowledged appends in one process.
+/// The maximum number of unacknowledged appends per process.
 const IN_FLIGHT_MAX: usize = 4096;
 
-/// The number of deliveries that planner and verifier process at once, and the number of executions that the
-/// executor drives at once.
+/// The number of deliveries that the planner and verifier process concurrently. `DRIVEN_AT_ONCE` is the number of
+/// executions that the executor runs concurrently.
 const ANSWERED_AT_ONCE: usize = 64;
 const DRIVEN_AT_ONCE: usize = 2048;
 
-/// The longest wait for the next execution to end. After that, something is lost.
+/// How long to wait for the next execution to finish before assuming that a message was lost.
 const END_WITHIN: Duration = Duration::from_mins(1);
 
-/// The pause before a new consumer that does not answer yet is asked again.
+/// The retry interval for a new consumer that is not responding yet.
 const ASKED_EVERY: Duration = Duration::from_millis(50);
 
-/// The number of messages that a subscription buffers, as in the services.
+/// The number of messages that a subscription buffers, matching the services.
 const SUBSCRIPTION_MESSAGES: usize = 65_536;
 
 const CALLED: &str = "floor.call";
 
-/// A process of the measurement.
+/// The state of one baseline process.
 pub struct Traffic {
     client: Client,
     jetstream: jetstream::Context,
@@ -69,7 +69,8 @@ pub struct Traffic {
     workspace: WorkspaceId,
 }
 
-/// The result of generating executions. Each latency runs from the first append of an execution to its end.
+/// The result of generating executions. Each latency is measured from an execution's first append to its
+/// completion.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Generated {
     pub took: Duration,
@@ -110,8 +111,7 @@ impl Traffic {
         }))
     }
 
-    /// Handles the messages that wake this part for as long as the broker runs. Calls `ready` once it
-    /// receives them.
+    /// Handles this part's messages for as long as the broker runs. Calls `ready` once it is subscribed.
     pub async fn serve(self: Arc<Self>, part: Part, ready: impl Fn()) -> anyhow::Result<()> {
         match part {
             // Intake generates executions instead, in `Self::generate`.
@@ -124,7 +124,7 @@ impl Traffic {
         }
     }
 
-    /// Starts `number` executions, at most `at_once` at a time, and waits until all have ended.
+    /// Starts `number` executions, at most `at_once` at a time, and waits until all have finished.
     pub async fn generate(
         self: &Arc<Self>,
         number: usize,
@@ -143,10 +143,10 @@ impl Traffic {
                     let (traffic, begun) = (Arc::clone(&traffic), begun.clone());
                     tokio::spawn(async move {
                         let id = new_id();
-                        // The receiver is gone only if the measurement has already failed.
+                        // The receiver is dropped only if the measurement has already failed.
                         let _ = begun.send((id.to_string(), Instant::now()));
                         if let Err(error) = traffic.append(&id, 0).await {
-                            tracing::error!(%error, "an execution does not begin");
+                            tracing::error!(%error, "cannot start an execution");
                         }
                     });
                 }
@@ -158,7 +158,7 @@ impl Traffic {
         while latencies.len() < number {
             let id = timeout(END_WITHIN, ended.recv())
                 .await?
-                .context("it ended")?;
+                .context("the stream of completion events closed")?;
             while let Ok((id, at)) = beginnings.try_recv() {
                 open.insert(id, at);
             }
@@ -174,7 +174,7 @@ impl Traffic {
         })
     }
 
-    /// The ids of executions whose last events are stored from now on.
+    /// Returns a channel with the ID of each execution that finishes from now on.
     async fn ended(&self) -> anyhow::Result<mpsc::Receiver<String>> {
         let last = self.pattern.events.last().context("the pattern is empty")?;
         let filter = event_filter(last.name);
@@ -219,7 +219,7 @@ impl Traffic {
             .pattern
             .events
             .get(waking)
-            .context("the pattern ends")?;
+            .context("the pattern has too few events")?;
         let mut consumers = JoinSet::new();
         for stream in self.log() {
             let config = pull::Config {
@@ -249,7 +249,7 @@ impl Traffic {
                     let traffic = Arc::clone(&traffic);
                     tokio::spawn(async move {
                         if let Err(error) = traffic.go_on(&message, waking, part).await {
-                            tracing::error!(%error, "an execution does not go on");
+                            tracing::error!(%error, "cannot advance an execution");
                         }
                         drop(place);
                     });
@@ -264,9 +264,8 @@ impl Traffic {
         Ok(())
     }
 
-    /// Waits until the consumer answers. In a cluster, the connected server may not know yet where a new
-    /// consumer is, and until then nobody answers. No message can be lost here, because none exists this
-    /// early.
+    /// Waits until the consumer responds. In a cluster, the connected server may not yet know where a new consumer
+    /// is, and requests have no responders until it does. This probe cannot lose a message, because none exist yet.
     async fn reached(&self, consumer: &consumer::Consumer<pull::Config>) -> anyhow::Result<()> {
         let info = consumer.cached_info();
         let (stream, name) = (&info.stream_name, &info.name);
@@ -307,7 +306,11 @@ impl Traffic {
     }
 
     async fn append(&self, id: &ExecutionId, index: usize) -> anyhow::Result<()> {
-        let event = self.pattern.events.get(index).context("the pattern ends")?;
+        let event = self
+            .pattern
+            .events
+            .get(index)
+            .context("the pattern has too few events")?;
         let aggregate = AggregateId::execution(self.workspace.clone(), *id);
         let version = index as u64 + 1;
         let guard = if version == 1 {
@@ -315,7 +318,7 @@ impl Traffic {
         } else {
             aggregate.version_filter(version)
         };
-        // The subject is the guard with the event's name in place of the wildcard.
+        // The subject is the version filter with the event name in place of the wildcard.
         let subject = format!(
             "{}{}",
             aggregate.version_filter(version).trim_end_matches('>'),
@@ -328,7 +331,7 @@ impl Traffic {
             ("Nats-Expected-Last-Subject-Sequence-Subject", &*guard),
         ];
         let headers: HeaderMap =
-            header_map(guards.into_iter().chain(own)).context("a header cannot be sent")?;
+            header_map(guards.into_iter().chain(own)).context("invalid message header")?;
         let payload = self.payloads.get(index).cloned().unwrap_or_default();
         let mut turn = None;
         if let Some(gathering) = &self.gathering {
@@ -347,7 +350,7 @@ impl Traffic {
         Ok(())
     }
 
-    /// Makes the call if the appended event is the start of a step that calls.
+    /// Calls the worker if the appended event starts a step and the pattern includes calls.
     async fn call_after(&self, index: usize) -> anyhow::Result<()> {
         let event = self.pattern.events.get(index);
         if self.pattern.calls && event.is_some_and(|event| event.name == EventName::StepStarted) {
@@ -388,8 +391,8 @@ impl Traffic {
         streams.filter(|stream| *stream != StreamId::Catalogue)
     }
 
-    /// Measures the highest append rate of the streams. Appends the last event of the pattern `number` times,
-    /// each to a new execution, with `in_flight` appends at a time. This event wakes no other part.
+    /// Measures the maximum append rate of the streams. Appends the pattern's last event `number` times, each to a
+    /// new execution, with `in_flight` concurrent appends. This event does not wake any other part.
     pub async fn append_only(
         self: &Arc<Self>,
         number: usize,

@@ -4,34 +4,32 @@ use std::{collections::BTreeMap, fs, path::Path};
 
 use anyhow::Context as _;
 
-/// Part of the path to the configuration of the bare traffic's broker, which identifies that
-/// broker.
+/// The fragment of its configuration path that identifies the baseline's broker.
 const FLOOR_BROKER: &str = "/broker/floor/";
 
-/// Resources that a process has used since it began.
+/// The resources that a process has used since it started.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Used {
-    /// CPU time of all its threads, in user and in kernel mode.
+    /// The user and kernel CPU time of all threads.
     pub cpu_ms: f64,
-    /// Resident memory now.
+    /// The current resident memory.
     pub memory_mib: f64,
 }
 
 #[derive(Debug, Clone, Default)]
 pub struct Usage {
     pub children: BTreeMap<String, Used>,
-    /// Usage of this process, which submits.
+    /// The usage of this process, which generates the load.
     pub own: Used,
 }
 
 impl Usage {
-    /// Reads the usage from `/proc`. Other systems than Linux do not have it, so nothing can be
-    /// measured there.
+    /// Reads resource usage from `/proc`, so it works only on Linux.
     pub fn now() -> anyhow::Result<Self> {
         let own = std::process::id();
         let mut usage = Self::default();
         let processes =
-            fs::read_dir("/proc").context("the kernel does not tell: Linux is needed")?;
+            fs::read_dir("/proc").context("cannot read `/proc`: the benchmark requires Linux")?;
         for process in processes.flatten() {
             let Some(stat) = Stat::of(&process.path()) else {
                 continue;
@@ -48,7 +46,8 @@ impl Usage {
         Ok(usage)
     }
 
-    /// CPU time since an earlier reading, by name. A new process counts from its beginning.
+    /// Returns the CPU time used since an earlier reading, by process name. A new process is counted from its
+    /// start.
     pub fn since(&self, before: &Self) -> BTreeMap<String, f64> {
         let earlier = |name: &str| before.children.get(name).map_or(0.0, |used| used.cpu_ms);
         let children = self.children.iter();
@@ -58,7 +57,7 @@ impl Usage {
     }
 }
 
-/// A line of `/proc/<pid>/stat`, as proc(5) describes it.
+/// The contents of `/proc/<pid>/stat`, as described in proc(5).
 struct Stat {
     command: String,
     parent: u32,
@@ -66,7 +65,7 @@ struct Stat {
 }
 
 impl Stat {
-    /// Returns `None` for a process that has ended in the meantime.
+    /// Returns `None` if the process has exited in the meantime.
     fn of(process: &Path) -> Option<Self> {
         let text = fs::read_to_string(process.join("stat")).ok()?;
         let (before, after) = text.rsplit_once(')')?;
@@ -88,7 +87,7 @@ impl Stat {
     }
 }
 
-/// The name of a worker, or of a process of the bare traffic, which is named after its part.
+/// Returns the name of a worker or baseline process. Baseline processes are named after their part.
 fn name(process: &Path) -> Option<String> {
     let line = fs::read(process.join("cmdline")).ok()?;
     if String::from_utf8_lossy(&line).contains(FLOOR_BROKER) {
@@ -103,7 +102,10 @@ fn name(process: &Path) -> Option<String> {
     Some(format!("floor {part}"))
 }
 
-#[expect(unsafe_code, reason = "the standard library does not tell")]
+#[expect(
+    unsafe_code,
+    reason = "the standard library does not expose the clock tick rate"
+)]
 fn ticks_a_second() -> f64 {
     // SAFETY: `sysconf` has no preconditions and changes nothing.
     let ticks = unsafe { libc::sysconf(libc::_SC_CLK_TCK) };

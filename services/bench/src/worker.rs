@@ -1,4 +1,4 @@
-//! The worker of the measured executions, as a process beside the services.
+//! The benchmark's worker, which runs as a separate process.
 
 use std::{fs, path::PathBuf};
 
@@ -8,7 +8,7 @@ use worker::{Call, Limits, Worker};
 
 use crate::{plan::ENTRY_POINT, process::say};
 
-/// The line that the worker prints once it serves.
+/// The line that the worker prints once it is ready.
 pub const READY: &str = "serves the skill";
 
 #[derive(Debug, clap::Args)]
