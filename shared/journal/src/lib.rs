@@ -1,21 +1,21 @@
-//! The log, and everything else that passes through the broker. The crate has one trait, [`Journal`], and two
-//! implementations: NATS JetStream and memory. Both follow the rules in `services/README.md` ("The log"), and
-//! one conformance suite tests both.
+//! The event log and all other broker communication. The crate has one trait, [`Journal`], and two implementations:
+//! NATS JetStream and in-memory. Both follow the rules in `services/README.md` ("The log") and pass the same
+//! conformance suite.
 //!
-//! Deliberately absent: folding and deciding (in `domain`), and the loop (in `host`). Only this crate, the
-//! worker kit and the test kit use the broker's client.
+//! Folding and deciding are in `domain`, and the processing loop is in `host`. Only this crate, the worker kit and
+//! the test kit use the NATS client.
 //!
-//! * [`append`], [`history`], [`stored`]: writing an event, loading an aggregate, reading the log
-//! * [`delivery`], [`tail`]: durable consumption with acknowledgements, and live following without them
-//! * [`archive`]: events that have left the streams; readers find them in the same way as live ones
-//! * [`timer`], [`object`], [`request`]: wake-ups, large payloads, request and reply
-//! * [`turn`]: how a busy writer lets another writer in
-//! * [`inbox`]: messages that wait on the broker for intake, and the messages that intake refused
-//! * [`spent`]: how much of each limit over time is taken
-//! * [`layout`]: which stream holds which events
-//! * [`fault`]: faults that make the log unusable; [`presence`]: what the broker knows of each service
+//! * [`append`], [`history`], [`stored`]: writing events, loading aggregates and reading the log
+//! * [`delivery`], [`tail`]: durable consumption with acknowledgments, and live tailing without them
+//! * [`archive`]: events purged from the streams, which are read the same way as live ones
+//! * [`timer`], [`object`], [`request`]: timers, large payloads and request-reply
+//! * [`turn`]: how a busy writer yields to another writer
+//! * [`inbox`]: messages queued in the broker for intake, and those that intake rejected
+//! * [`spent`]: budget totals stored by earlier releases
+//! * [`layout`]: which stream contains which events
+//! * [`fault`]: failures that make the log unusable; [`presence`]: service status according to the broker
 //! * [`jetstream`], [`memory`]: the two implementations
-//! * [`permissions`], [`broker`]: the rights of each user, and a server configuration that grants them
+//! * [`permissions`], [`broker`]: each user's permissions, and a server configuration that grants them
 
 pub mod append;
 pub mod archive;
@@ -68,40 +68,40 @@ use crate::{
     turn::{Turn, Turns},
 };
 
-/// The only way to read and write the log. Services hold an `Arc<dyn Journal>`.
+/// The only interface for reading and writing the log. Services hold an `Arc<dyn Journal>`.
 #[async_trait]
 pub trait Journal: Send + Sync {
-    /// The number of streams that executions are spread over.
+    /// Returns the number of streams that executions are partitioned across.
     fn stream_count(&self) -> StreamCount;
 
-    /// A number that changes each time a lost connection is restored. A caller that keeps the head of an
-    /// aggregate must confirm the head before its next append if the epoch has changed.
+    /// Returns the connection epoch, which changes on every reconnection. If it has changed, a caller that caches
+    /// the head of an aggregate must confirm the head before its next append.
     fn epoch(&self) -> u64;
 
-    /// Waits until the epoch differs from `epoch`. Safe to cancel.
+    /// Waits until the epoch differs from `epoch`. Cancel-safe.
     async fn reconnected(&self, epoch: u64);
 
-    /// Returns true if the broker is reachable, as far as known. Use it for readiness, never for a decision.
+    /// Returns `true` if the broker is believed to be reachable. Use this for readiness, never for a decision.
     fn is_connected(&self) -> bool;
 
-    /// Checks for a fault that makes the log unusable, for readiness. Answers within a second.
+    /// Checks for a failure that makes the log unusable, for readiness. Returns within a second.
     async fn fault(&self) -> Option<Fault> {
         (!self.is_connected()).then_some(Fault::Unreachable)
     }
 
-    /// Stores the event if its aggregate has nothing at this version. If the same bytes are already stored,
-    /// the append succeeds, so a caller may repeat it until it gets an answer.
+    /// Stores the event if its aggregate has no event at this version. The append also succeeds if identical bytes
+    /// are already stored, so a caller may retry until it gets a response.
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError>;
 
-    /// Returns true if [`Self::append_all`] may store several events in one go. It then pays to decide the
-    /// next events before the first one is stored.
+    /// Returns `true` if [`Self::append_all`] can store several events as a batch. In that case it is worth
+    /// deciding further events before the first is stored.
     fn gathers(&self) -> bool {
         false
     }
 
-    /// Appends the events in order and stops at the first failure. An event is appended only if the one
-    /// before it is stored. After `until`, only the first event is still started, because the state behind
-    /// the others is too old by then. Returns the number of events that are known to be stored; more may be.
+    /// Appends the events in order and stops at the first failure. An event is appended only if its predecessor is
+    /// stored. After `until`, only the first event is still attempted, because the others are based on stale state
+    /// by then. Returns the number of events known to be stored. More may have been.
     async fn append_all(
         &self,
         envelopes: &[Envelope],
@@ -110,17 +110,16 @@ pub trait Journal: Send + Sync {
         append::one_by_one(self, envelopes, until).await
     }
 
-    /// Loads all events of an aggregate in order, and checks that versions count from 1 without a gap and
-    /// that the hash chain is whole. Only with [`Read::Confirmed`] does an empty result prove that the
-    /// aggregate does not exist.
+    /// Loads all events of an aggregate in order, and checks that versions are consecutive from 1 and that the hash
+    /// chain is intact. An empty result proves that the aggregate does not exist only with [`Read::Confirmed`].
     async fn load(
         &self,
         aggregate: &AggregateId,
         read: Read,
     ) -> Result<Vec<(Position, Recorded)>, LoadError>;
 
-    /// Loads the events of an aggregate before a version that the caller already has, as [`Read::Nearest`].
-    /// Some may be missing if a replica lags, or if they may have left the live window.
+    /// Loads the events of an aggregate that precede a version that the caller already has, using
+    /// [`Read::Nearest`]. Some may be missing if a replica lags or if they may have left the live window.
     async fn before(
         &self,
         aggregate: &AggregateId,
@@ -131,13 +130,13 @@ pub trait Journal: Send + Sync {
         Ok(events)
     }
 
-    /// Loads the events of an aggregate that follow `after`, up to the leader's head or until the page is
-    /// full. Readers of a long history use it to keep only one page in memory. The events are checked against
-    /// each other and against `after`.
+    /// Loads the events of an aggregate that follow `after`, up to the leader's head or until the page is full.
+    /// This lets readers of a long history keep only one page in memory. The events are verified against each other
+    /// and against `after`.
     async fn page(&self, aggregate: &AggregateId, after: Option<&Head>) -> Result<Page, LoadError>;
 
-    /// Loads at most `count` consecutive events that end with the leader's head, without reading the whole history.
-    /// Apart from the head, archived events may be omitted.
+    /// Loads at most `count` consecutive events ending with the leader's head, without reading the whole history.
+    /// Archived events other than the head may be omitted.
     async fn latest(
         &self,
         aggregate: &AggregateId,
@@ -148,26 +147,26 @@ pub trait Journal: Send + Sync {
         Ok(events.into_iter().skip(older).map(|(_, it)| it).collect())
     }
 
-    /// The last event of an aggregate, according to the leader of its stream.
+    /// Returns the last event of an aggregate, according to the leader of its stream.
     async fn head(&self, aggregate: &AggregateId) -> Result<Option<(Position, Head)>, LoadError>;
 
-    /// Returns true if the leaders' indexes list any event of the aggregate, live or archived. A writer that
-    /// has not loaded an aggregate must call this before it appends a first version to an aggregate that may
-    /// exist. The broker's guard alone is not enough: it passes again once all events are archived, and also
+    /// Returns `true` if the leaders' indexes list any event of the aggregate, live or archived. A writer that has
+    /// not loaded an aggregate must call this before appending version 1 if the aggregate may exist. The broker's
+    /// optimistic concurrency check alone is not enough: it succeeds again once all events are archived, and also
     /// when the broker cannot read its own data.
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable>;
 
-    /// The amount of work that has not begun: events that make a service start new work
-    /// ([`delivery::Purpose::Drive`]) and that no process has received yet. Events that a service has never
-    /// consumed are not counted.
+    /// Returns the size of the backlog: events that start new work ([`delivery::Purpose::Drive`]) and have not yet
+    /// been delivered to any process. Events for a service that has never consumed are not counted.
     async fn waiting(&self) -> Result<u64, Unavailable>;
 
-    /// What is known of each service, without asking any. Empty if the implementation cannot tell.
+    /// Returns the status of each service without querying the services. Empty if the implementation does not
+    /// support this.
     async fn presence(&self) -> BTreeMap<Service, Presence> {
         BTreeMap::new()
     }
 
-    /// The last sequence of a stream, according to its leader.
+    /// Returns the last sequence of a stream, according to its leader.
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable>;
 
     /// Reads up to `max_events` events after a sequence, in order. The result may end early if a replica
@@ -179,19 +178,18 @@ pub trait Journal: Send + Sync {
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable>;
 
-    /// Follows the log live, starting after the given positions. A position beyond the end of its stream is
-    /// refused.
+    /// Tails the log, starting after the given positions. A position past the end of its stream is rejected.
     async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError>;
 
-    /// Joins a durable consumer, and creates it if it does not exist.
+    /// Joins a durable consumer, creating it if it does not exist.
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable>;
 
-    /// Sets a wake-up and replaces any other with the same aggregate, key and service. An instant in the past
-    /// fires at once. The wake-up is stored when this returns.
+    /// Schedules a timer, replacing any other with the same aggregate, key and service. A time in the past fires
+    /// immediately. The timer is stored by the time this returns.
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable>;
 
-    /// The executions of a workspace that have a timer of a service armed under `key`. Every timer that was
-    /// armed before this call is listed, unless it has fired.
+    /// Lists the executions in a workspace that have a timer scheduled for `service` under `key`. Includes every
+    /// timer scheduled before this call that has not fired.
     async fn armed(
         &self,
         service: Service,
@@ -202,11 +200,11 @@ pub trait Journal: Send + Sync {
     /// Stores bytes under their digest.
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError>;
 
-    /// Reads the bytes with this digest, and verifies them.
+    /// Reads and verifies the bytes with this digest.
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError>;
 
-    /// Reads the totals of budgets that an earlier release stored outside the log. Those that it never stored, or
-    /// whose window has ended, are absent.
+    /// Reads the budget totals that an earlier release stored outside the log. Totals that were never stored, or
+    /// whose window has ended, are omitted.
     async fn spent(
         &self,
         _workspace: &WorkspaceId,
@@ -215,7 +213,7 @@ pub trait Journal: Send + Sync {
         Ok(SpentTotals::new())
     }
 
-    /// Returns false if the streams were created by an earlier release, and accept no events of budgets yet.
+    /// Returns `false` if the streams were created by an earlier release and do not accept budget events yet.
     fn stores_budgets(&self) -> bool {
         true
     }
@@ -223,36 +221,37 @@ pub trait Journal: Send + Sync {
     /// Sends a request to a process that serves the subject.
     async fn request(&self, request: Request) -> Result<Reply, RequestError>;
 
-    /// Waits until the answer to a pending request may have been lost. That is the case after the asking
-    /// process has reconnected, or after a process that serves the subject has lost its connection. Never
-    /// returns if the implementation cannot detect this. Safe to cancel.
+    /// Waits until the response to a pending request may have been lost, either because this process reconnected or
+    /// because a process that serves the subject lost its connection. Never returns if the implementation cannot
+    /// detect this. Cancel-safe.
     async fn answer_lost(&self, _subject: &str) {
         std::future::pending::<()>().await;
     }
 
-    /// Serves a subject, which may contain wildcards. Processes that name the same queue share the work.
+    /// Serves a subject, which may contain wildcards. Requests are load-balanced across processes that use the same
+    /// queue group.
     async fn serve(&self, subject: &str, queue: &str) -> Result<Box<dyn Requests>, Unavailable>;
 
-    /// Announces a turn to the process that writes to the aggregate. The message is not stored and not
-    /// answered.
+    /// Announces a turn to the process that is writing to the aggregate. The message is neither stored nor
+    /// acknowledged.
     async fn tell_turn(&self, turn: &Turn) -> Result<(), Unavailable>;
 
-    /// The turns announced from now on. Every process that calls this receives all of them.
+    /// Subscribes to future turn announcements. Every subscriber receives all of them.
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable>;
 
-    /// Sends buffered messages and closes the connection.
+    /// Flushes buffered messages and closes the connection.
     async fn close(&self);
 
-    /// The streams of the log: first those of executions, then the catalogue.
+    /// Returns the streams of the log: the execution streams, followed by the catalog.
     fn streams(&self) -> Vec<StreamId> {
         self.stream_count().streams()
     }
 }
 
-/// The broker did not do what was asked in time. It may still do it: an append that ends like this may still
-/// be stored.
+/// The broker did not complete a request in time. It may still do so: an append that fails with this error may
+/// still be stored.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot {doing}: the broker gave no usable answer")]
+#[error("cannot {doing}: no usable response from the broker")]
 pub struct Unavailable {
     doing: String,
     refused: bool,
@@ -269,19 +268,19 @@ impl Unavailable {
         }
     }
 
-    /// Marks the error as permanent: the broker will give the same answer again until an operator acts.
+    /// Marks the error as permanent: the broker will return the same response until an operator intervenes.
     #[must_use]
     pub fn refused(self, refused: bool) -> Self {
         Self { refused, ..self }
     }
 
-    /// Returns true if retrying is useless until an operator has acted.
+    /// Returns `true` if retrying cannot succeed until an operator intervenes.
     pub fn is_refused(&self) -> bool {
         self.refused
     }
 }
 
-/// An error and all its sources, in one line.
+/// Formats an error and all its sources on one line.
 pub fn chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -1,5 +1,5 @@
-//! The log in memory. It has the same semantics, but no threads and no clock. Time passes only through
-//! [`MemoryJournal::advance`], and the faults of a real broker can be triggered on demand.
+//! The in-memory implementation of the log. It has the same semantics but uses no threads and no clock. Time passes
+//! only through [`MemoryJournal::advance`], and broker failures can be injected.
 
 mod calls;
 mod readers;
@@ -40,7 +40,7 @@ use crate::{
     turn::{Turn, Turns},
 };
 
-/// A log in memory. Each clone acts as another process on the same log.
+/// An in-memory log. Each clone acts as another process on the same log.
 #[derive(Clone)]
 pub struct MemoryJournal {
     count: StreamCount,
@@ -49,10 +49,10 @@ pub struct MemoryJournal {
 
 struct Shared {
     state: Mutex<State>,
-    /// Notified when a waiting reader may find something new. Readers wake in the order in which they began
-    /// to wait, so that a simulated run is repeatable.
+    /// Notified when there may be new data for a waiting reader. Readers wake in the order in which they started
+    /// waiting, so that simulations are deterministic.
     changes: Notify,
-    /// Notified when the next timed event may now be earlier.
+    /// Notified when the next deadline may have moved earlier.
     deadlines: Notify,
     /// Notified when a lost connection is restored.
     reconnections: Notify,
@@ -97,7 +97,7 @@ impl MemoryJournal {
         self.shared.lock().now()
     }
 
-    /// Sets the time. Timers fire, and unacknowledged messages are delivered again.
+    /// Advances the time, firing timers and redelivering unacknowledged messages.
     pub fn advance(&self, to: Timestamp) {
         let something_happened = self.shared.lock().advance(to);
         if something_happened {
@@ -105,7 +105,7 @@ impl MemoryJournal {
         }
     }
 
-    /// Keeps the time in step with `clock`, forever. `until` waits for an instant of that clock.
+    /// Keeps the time synchronized with `clock`. Never returns. `until` sleeps until a time on that clock.
     pub async fn keep_time<F: Future<Output = ()>>(
         &self,
         clock: impl Fn() -> Timestamp,
@@ -129,67 +129,67 @@ impl MemoryJournal {
         }
     }
 
-    /// Calls `observer` with every message when it is stored.
+    /// Calls `observer` with each message as it is stored.
     pub fn observe(&self, observer: impl Fn(&Entry) + Send + Sync + 'static) {
         self.shared.lock().observer = Some(Box::new(observer));
     }
 
-    /// The messages or timers that will wake an aggregate.
+    /// Returns the messages or timers that will trigger processing of an aggregate.
     pub fn will_wake(&self, aggregate: &AggregateId) -> Waking {
         self.shared.lock().will_wake(aggregate, self.count)
     }
 
-    /// Returns true if no consumer has work left now. Timers may still fire later.
+    /// Returns `true` if no consumer currently has work. Timers may still fire later.
     pub fn is_at_rest(&self) -> bool {
         self.shared.lock().is_at_rest(self.count)
     }
 
-    /// Restarts every consumer from the beginning, as if the broker had lost all acknowledgements.
+    /// Restarts every consumer from the beginning, as if the broker had lost all acknowledgments.
     pub fn deliver_everything_again(&self) {
         self.shared.lock().deliver_everything_again();
         self.shared.changed();
     }
 
-    /// A readable list of the unacknowledged messages of all consumers.
+    /// Describes the unacknowledged messages of all consumers.
     pub fn unacknowledged(&self) -> Vec<String> {
         self.shared.lock().unacknowledged()
     }
 
-    /// Makes all unacknowledged messages available to any process at once, as if the broker had lost the
-    /// state of its consumers. Returns true if there were any.
+    /// Makes all unacknowledged messages immediately available for redelivery, as if the broker had lost its
+    /// consumer state. Returns `true` if there were any.
     pub fn deliver_again(&self) -> bool {
         let some = self.shared.lock().deliver_again();
         self.shared.changed();
         some
     }
 
-    /// The next instant at which a timer fires or a message is delivered again.
+    /// Returns the next time at which a timer fires or a message is redelivered.
     pub fn next_instant(&self) -> Option<Timestamp> {
         self.shared.lock().next_instant()
     }
 
-    /// Hides the last `events` of each stream from unconfirmed reads, like a replica that lags.
+    /// Hides the last `events` of each stream from unconfirmed reads, like a lagging replica.
     pub fn lag(&self, events: usize) {
         self.shared.lock().lag = events;
     }
 
-    /// Simulates a broker that cannot read its disk. Reads and guards of executions find nothing, but the
-    /// broker's index still lists the events.
+    /// Simulates a broker that cannot read its disk. Reads and concurrency checks on executions find nothing, but
+    /// the broker's index still lists the events.
     pub fn lose_sight(&self, is_lost: bool) {
         self.shared.lock().is_unread = is_lost;
     }
 
-    /// Stores the next `appends`, but drops the answers to the writer.
+    /// Stores the next `appends` appends but drops the responses.
     pub fn lose_answers(&self, appends: u32) {
         self.shared.lock().lost_answers = appends;
     }
 
-    /// Makes the next `appends` fail without storing them.
+    /// Fails the next `appends` appends without storing them.
     pub fn fail_appends(&self, appends: u32) {
         self.shared.lock().failing_appends = appends;
     }
 
-    /// Loses the next `acks`.
+    /// Drops the next `acks` acknowledgments.
     pub fn lose_acks(&self, acks: u32) {
         self.shared.lock().lost_acks = acks;
     }
@@ -200,16 +200,16 @@ impl MemoryJournal {
         self.shared.reconnections.notify_waiters();
     }
 
-    /// Stores any message, including messages that no writer of this version would produce.
+    /// Stores an arbitrary message, including one that no writer of this version would produce.
     pub fn store_raw(&self, stream: StreamId, raw: Raw) -> Position {
         let position = self.shared.lock().store(stream, raw);
         self.shared.changed();
         position
     }
 
-    /// Archives and purges events up to a sequence, as far as consumers have acknowledged them. Readers still
-    /// find these events, but guards do not. The last event of a stream stays live. Returns the last purged
-    /// sequence.
+    /// Archives and purges events up to a sequence, but only those that consumers have acknowledged. Readers still
+    /// see these events, but concurrency checks do not. The last event of a stream stays live. Returns the last
+    /// purged sequence.
     pub fn archive(&self, stream: StreamId, through: u64) -> u64 {
         self.shared.lock().archive(stream, through)
     }
@@ -277,7 +277,7 @@ impl Journal for MemoryJournal {
     }
 
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError> {
-        // Gives other writers a chance to reach the same point.
+        // Give other writers a chance to reach the same point.
         tokio::task::yield_now().await;
         let subject = envelope.subject.to_string();
         let digest = claim(envelope)?;
@@ -286,7 +286,7 @@ impl Journal for MemoryJournal {
         let mut state = self.shared.lock();
         if state.failing_appends > 0 {
             state.failing_appends -= 1;
-            return Err(unanswered(&subject, "failed on demand"));
+            return Err(unanswered(&subject, "injected failure"));
         }
         let prefix = envelope.subject.aggregate.prefix();
         let guard = match envelope.subject.version {
@@ -312,7 +312,7 @@ impl Journal for MemoryJournal {
         drop(state);
         self.shared.changed();
         if answer_is_lost {
-            Err(unanswered(&subject, "the answer was lost on demand"))
+            Err(unanswered(&subject, "injected loss of the response"))
         } else {
             Ok(position)
         }
@@ -347,7 +347,7 @@ impl Journal for MemoryJournal {
             let known = entries.iter().take_while(|entry| is_known(entry)).count();
             let last = entries.drain(..known).next_back();
             if entries.is_empty() {
-                // No later event exists whose chained hash would reveal a fork.
+                // There is no later event whose chained hash would reveal a fork.
                 let last = last.and_then(|entry| entry.recorded.ok());
                 check_head(after, last.as_ref()).map_err(corrupt)?;
             }
@@ -398,7 +398,7 @@ impl Journal for MemoryJournal {
         max_events: usize,
     ) -> Result<Vec<Entry>, Unavailable> {
         let state = self.shared.lock();
-        // The leader supplies the first event if the replica lacks it.
+        // The leader supplies the first event if the replica does not have it.
         let end = state.visible_end(stream, Read::Nearest).max(after + 1);
         Ok(state
             .after(stream, after)

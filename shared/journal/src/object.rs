@@ -1,22 +1,22 @@
-//! Bytes stored under their digest, for payloads that are too large for a message.
+//! Content-addressed storage for payloads that are too large for a message.
 
 use contracts::canonical::Digest;
 
 use crate::Unavailable;
 
-/// The largest object in bytes. A service can hold several objects of this size in memory.
+/// The maximum object size in bytes. A service can hold several objects of this size in memory.
 pub const OBJECT_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// The size of one stored piece in bytes, half of the broker's message limit.
+/// The size of one stored piece in bytes: half the broker's message limit.
 pub(crate) const PIECE_BYTES: usize = 512 * 1024;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ObjectError {
-    #[error("it has {bytes} bytes, and at most {OBJECT_BYTES_MAX} are kept")]
+    #[error("the object is {bytes} bytes, which exceeds the limit of {OBJECT_BYTES_MAX}")]
     TooLarge { bytes: usize },
-    #[error("there is no object with the digest `{0}`")]
+    #[error("no object found with digest `{0}`")]
     Missing(Digest),
-    #[error("what is stored under `{0}` does not have that digest")]
+    #[error("the object stored under `{0}` does not match that digest")]
     Corrupt(Digest),
     #[error(transparent)]
     Unavailable(#[from] Unavailable),

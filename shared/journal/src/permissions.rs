@@ -1,47 +1,46 @@
-//! The subjects that each broker user may publish and subscribe to. Users get only what the journal's
-//! operations need. The rule "no event has two writers" depends on this.
+//! The subjects that each broker user may publish and subscribe to. Users get only what their journal operations
+//! require. The rule that each event type has a single writer depends on this.
 //!
 //! The subjects that each operation publishes to:
 //!
 //! * append: the subject of each event that the service writes
-//! * load, read, read objects: `$JS.API.DIRECT.GET.<stream>` and `$JS.API.STREAM.MSG.GET.<stream>`, both also
-//!   for the archive
-//! * archive: the subjects for tail, and `cp.archive.>`, `cp.sealed.>`, `$JS.API.STREAM.PURGE.<stream>` and
+//! * load, read, read objects: `$JS.API.DIRECT.GET.<stream>` and `$JS.API.STREAM.MSG.GET.<stream>`, including for
+//!   the archive
+//! * archive: the subjects for tail, plus `cp.archive.>`, `cp.sealed.>`, `$JS.API.STREAM.PURGE.<stream>` and
 //!   `$JS.API.CONSUMER.INFO.<stream>.<consumer>`
 //! * connect, read the last sequence: `$JS.API.STREAM.INFO.<stream>`
-//! * consume: `$JS.API.CONSUMER.CREATE.<stream>.<consumer>`, `$JS.API.CONSUMER.MSG.NEXT.<stream>.<consumer>`
-//!   and `$JS.ACK.<stream>.<consumer>.>`
-//! * count the waiting work, and tell how services stand: `$JS.API.CONSUMER.INFO.<stream>.<consumer>`
-//! * tail: `$JS.API.CONSUMER.CREATE.<stream>.*` except for the names of durable consumers, and
-//!   `$JS.FC.<stream>.>`
-//! * arm a timer: `cp.timer.arm.<service>.>`, with the service to wake
+//! * consume: `$JS.API.CONSUMER.CREATE.<stream>.<consumer>`, `$JS.API.CONSUMER.MSG.NEXT.<stream>.<consumer>` and
+//!   `$JS.ACK.<stream>.<consumer>.>`
+//! * count the backlog and report service status: `$JS.API.CONSUMER.INFO.<stream>.<consumer>`
+//! * tail: `$JS.API.CONSUMER.CREATE.<stream>.*` except for the names of durable consumers, and `$JS.FC.<stream>.>`
+//! * schedule a timer: `cp.timer.arm.<service>.>`, where `<service>` receives the timer
 //! * announce a turn: `cp.turn.>`
 //! * store an object: `cp.object.>`
-//! * read and store totals of limits: `$JS.API.DIRECT.GET` and `$JS.API.STREAM.MSG.GET` of their stream, and
+//! * read and store budget totals: `$JS.API.DIRECT.GET` and `$JS.API.STREAM.MSG.GET` on their stream, and
 //!   `cp.spent.>`
 //! * request: the subject of the request
-//! * check whether workers serve a skill, and whether they are still connected: `$SYS.REQ.ACCOUNT.PING.CONNZ`
-//! * look at one's own rights, for `controlplane doctor`: `$SYS.REQ.USER.INFO`
-//! * store refused inbox messages, and delete unreadable ones: `cp.refused.>`, and `$JS.API.STREAM.INFO`,
-//!   `.CONSUMER.INFO`, `.STREAM.MSG.GET` and `.STREAM.MSG.DELETE` of the inbox
+//! * check whether workers serve a skill and are still connected: `$SYS.REQ.ACCOUNT.PING.CONNZ`
+//! * query the user's own permissions, for `controlplane doctor`: `$SYS.REQ.USER.INFO`
+//! * store rejected inbox messages and delete unreadable ones: `cp.refused.>`, and `$JS.API.STREAM.INFO`,
+//!   `.CONSUMER.INFO`, `.STREAM.MSG.GET` and `.STREAM.MSG.DELETE` on the inbox
 //!
-//! Every answer goes to the user's own inbox.
+//! Every response goes to the user's own inbox.
 //!
-//! A permission for a subject covers everything that a request on it can contain. This has some consequences:
+//! Permission to publish to a subject covers any request body, which has several consequences:
 //!
-//! * A consumer is always named in the subject, never only in the body. `$JS.API.CONSUMER.CREATE.<stream>`
-//!   takes the name from the body and can change an existing consumer, so no user may publish to it.
-//! * The broker's wildcards match whole names, not prefixes. So a reader may create any consumer that is not
-//!   a durable one of a service. It cannot guess the consumers of another reader, because their names are
-//!   random and no user may list them.
-//! * A request names the subject for its answer, and a new consumer names the subject for its messages. The
-//!   broker does not check whether the user may publish there. So a password of this account gives more power
-//!   than its list of subjects shows, even for a user that only reads: protect it like the password of a
-//!   writer. This is why callers have accounts of their own.
-//! * A timer may name any subject of its own stream as its target, so at worst it triggers another timer. A
-//!   service checks the log before it acts on a timer.
-//! * `STREAM.CREATE` and `STREAM.UPDATE` can set sources, mirrors and republishing. Only the installer has
-//!   these rights, and its password belongs only where `install` runs.
+//! * A consumer is always named in the subject, never only in the body. `$JS.API.CONSUMER.CREATE.<stream>` takes
+//!   the name from the body and can modify an existing consumer, so no user may publish to it.
+//! * Broker wildcards match whole tokens, not prefixes, so a reader may create any consumer other than a service's
+//!   durable consumers. It cannot guess another reader's consumers, because their names are random and no user may
+//!   list them.
+//! * A request specifies its reply subject, and a new consumer specifies its delivery subject. The broker does not
+//!   check whether the user may publish there. Any password in this account, even a read-only user's, is therefore
+//!   more powerful than its subject list suggests and must be protected like a writer's. This is why callers have
+//!   their own accounts.
+//! * A timer may target any subject in its own stream, so at worst it triggers another timer. A service checks the
+//!   log before acting on a timer.
+//! * `STREAM.CREATE` and `STREAM.UPDATE` can configure sources, mirrors and republishing. Only the installer has
+//!   these permissions, and its password should be available only where `install` runs.
 
 use std::collections::BTreeSet;
 
@@ -65,40 +64,40 @@ use crate::{
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Permissions {
     pub publish: Vec<String>,
-    /// Subjects that stay forbidden, whatever `publish` says.
+    /// Denied subjects, which override `publish`.
     pub never_publish: Vec<String>,
     pub subscribe: Vec<String>,
-    /// True if the user may answer the requests it receives, on any reply subject.
+    /// Whether the user may respond to the requests that it receives, on any reply subject.
     pub allow_responses: bool,
 }
 
-/// The prefix of the reply subjects of a user.
+/// Returns the prefix of a user's reply subjects.
 pub fn inbox_prefix(user: &str) -> String {
     format!("_INBOX_{user}")
 }
 
-/// The prefix of the reply subjects of a caller. This is the default of NATS clients, and no other user
+/// The prefix of a caller's reply subjects. It is the NATS client default, which is safe because no other user
 /// shares the caller's account.
 pub const CALLER_INBOX_PREFIX: &str = "_INBOX";
 
-/// Asks the broker for the user and account of this connection.
+/// The subject for querying the user and account of this connection.
 pub const ACCOUNT_QUESTION: &str = "$SYS.REQ.USER.INFO";
 
-/// Asks the broker for the connections that subscribe to a subject of the same account.
+/// The subject for querying which connections in the same account subscribe to a subject.
 pub const LISTENERS_QUESTION: &str = "$SYS.REQ.ACCOUNT.PING.CONNZ";
 
-/// Asks each server how much it stores. The subject belongs to the system account, which exports it to the
-/// account of the log.
+/// The subject for querying each server's storage usage. It belongs to the system account, which exports it to the
+/// log's account.
 pub const SERVERS_QUESTION: &str = "$SYS.REQ.SERVER.PING.JSZ";
 
-/// The broker's prefix for replies to another account. No user may name such a reply subject itself, so the
-/// prefix proves that a request came from another account.
+/// The broker's prefix for cross-account reply subjects. Users cannot specify such a reply subject themselves, so
+/// the prefix proves that a request came from another account.
 pub const ACROSS_ACCOUNTS: &str = "_R_.";
 
-/// The user for an operator's tools.
+/// The user for operator tools.
 pub const OPERATOR: &str = "operator";
 
-/// The permissions of a service, given the workspaces that have an inbox.
+/// Returns the permissions of a service, given the workspaces that have an inbox.
 pub fn for_service(
     service: Service,
     streams: StreamCount,
@@ -122,19 +121,19 @@ pub fn for_service(
     }
     let mut subscribe = vec![format!("{}.>", inbox_prefix(service.as_str()))];
     if service != Service::Projector {
-        // A service arms only its own timers. A false timer for another service could not cause a wrong
-        // decision, but it is still not allowed.
+        // A service may schedule only its own timers. A spurious timer for another service could not cause a wrong
+        // decision, but it is denied anyway.
         publish.push(format!("cp.timer.arm.{service}.>"));
     }
     match service {
         Service::Planner => {
-            // The planner sees an intent first and arms its deadline, which the executor enforces.
+            // The planner sees an intent first and schedules its deadline, which the executor enforces.
             publish.push("cp.timer.arm.executor.*.execution.*.*.deadline".to_owned());
         }
         Service::Verifier | Service::Executor | Service::Notifier => {}
-        // Requests, and the queries of `nats micro`. The reply subjects are listed here instead of using
-        // `allow_responses`. With that setting, the broker would store the reply subject of each delivery,
-        // and search all of them at every further delivery.
+        // API requests and `nats micro` queries. The reply subjects are listed explicitly instead of using
+        // `allow_responses`, which would make the broker store the reply subject of every delivery and scan them
+        // all on each later delivery.
         Service::Intake | Service::Projector => {
             subscribe.extend(["cp.api.>".to_owned(), "$SRV.>".to_owned()]);
             publish.extend([
@@ -148,7 +147,7 @@ pub fn for_service(
     }
     if service == Service::Projector {
         subscribe.push(format!("{PROGRESS_ROOT}.>"));
-        // The projector tells operators how much waits for each service.
+        // The projector reports each service's backlog to operators.
         publish.extend(on_log().flat_map(|(service, purpose, event)| {
             let consumer = name_for(service, purpose, event);
             let streams = streams.streams_of(event).into_iter();
@@ -156,14 +155,14 @@ pub fn for_service(
         }));
     }
     if service == Service::Intake {
-        // Intake checks the amount of waiting work before it accepts more.
+        // Intake checks the backlog before accepting more work.
         let driving = on_executions().filter(|(_, purpose, _)| *purpose == Purpose::Drive);
         publish.extend(driving.flat_map(|(service, purpose, event)| {
             let consumer = name_for(service, purpose, event);
             let streams = streams.streams_of(event).into_iter();
             streams.map(move |id| format!("$JS.API.CONSUMER.INFO.{}.{consumer}", id.name()))
         }));
-        // Intake stores refused messages, and deletes inbox messages that no client can parse.
+        // Intake stores rejected messages and deletes inbox messages that clients cannot parse.
         publish.push("cp.refused.>".to_owned());
         let consumer = name(service, Purpose::Inbox);
         for stream in inboxes.iter().map(inbox) {
@@ -176,7 +175,8 @@ pub fn for_service(
         }
     }
     if service == Service::Verifier {
-        // The verifier of an earlier release writes these totals until it is replaced. This one only reads them.
+        // A verifier from an earlier release writes these totals until it is upgraded. This release only reads
+        // them.
         publish.extend([
             format!("{SPENT_ROOT}.>"),
             format!("$JS.API.STREAM.MSG.GET.{SPENT}"),
@@ -205,7 +205,7 @@ pub fn for_service(
     }
 }
 
-/// The streams and durable consumers of a service.
+/// Returns a service's durable consumers, each with its stream.
 fn consumers(
     service: Service,
     streams: StreamCount,
@@ -231,8 +231,8 @@ fn consumers(
     }
 }
 
-/// The permissions of a principal: request operations and publish intents in its own name, and receive the
-/// answers. In its own account, other messages would have no effect anyway, but a refusal makes the mistake
+/// Returns the permissions of a principal: call operations and publish intents in its own name, and receive the
+/// responses. Other messages would have no effect inside its account anyway, but rejecting them makes the mistake
 /// visible.
 pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId) -> Permissions {
     Permissions {
@@ -245,20 +245,21 @@ pub fn caller(workspace: &WorkspaceId, principal: &PrincipalId) -> Permissions {
     }
 }
 
-/// The subject on which a principal requests an operation. The principal is encoded, so it cannot reach the
-/// subjects of others.
+/// Returns the subject on which a principal calls an operation. The principal is encoded so that it cannot match
+/// another principal's subjects.
 pub fn caller_subject(workspace: &WorkspaceId, principal: &PrincipalId, operation: &str) -> String {
     let principal = encode_token(principal.as_str());
     format!("{API_ROOT}.{workspace}.{principal}.{operation}")
 }
 
-/// The broker's user name for a principal. It includes the workspace, so that it is unique.
+/// Returns the broker user name for a principal. It includes the workspace so that it is unique.
 pub fn caller_name(workspace: &WorkspaceId, principal: &PrincipalId) -> String {
     format!("{workspace}.{}", encode_token(principal.as_str()))
 }
 
-/// The permissions of a worker: receive and answer calls of its skills, report progress, and ask for its own user and account.
-/// The answer to that question proves that the broker has received everything the worker sent before.
+/// Returns the permissions of a worker: receive and respond to calls for its skills, report progress, and query its
+/// own user and account. The response to that query proves that the broker has received everything that the worker
+/// sent earlier.
 pub fn worker<'a>(
     user: &str,
     workspace: &WorkspaceId,
@@ -266,7 +267,7 @@ pub fn worker<'a>(
 ) -> Permissions {
     let names: Vec<&str> = names.into_iter().collect();
     let skills = names.iter().map(|name| skill_subject(workspace, name));
-    // Large calls and replies travel in chunks, one level below the skill's subject.
+    // Large calls and replies are sent in chunks, one level below the skill's subject.
     let skills = skills.flat_map(|subject| [format!("{subject}.*"), subject]);
     let progress = names
         .iter()
@@ -281,7 +282,7 @@ pub fn worker<'a>(
     }
 }
 
-/// The permissions of the installer: create, update and restore streams. It cannot append events.
+/// Returns the permissions of the installer: create, update and restore streams. It cannot append events.
 pub fn installer(user: &str) -> Permissions {
     Permissions {
         publish: vec![
@@ -291,13 +292,13 @@ pub fn installer(user: &str) -> Permissions {
             "$JS.API.STREAM.UPDATE.*".to_owned(),
             // Needed to check the account.
             ACCOUNT_QUESTION.to_owned(),
-            // Needed to restore a backup: streams, and how far their consumers were.
+            // Needed to restore streams and consumer positions from a backup.
             "$JS.API.STREAM.NAMES".to_owned(),
             "$JS.API.STREAM.RESTORE.*".to_owned(),
             "$JS.SNAPSHOT.RESTORE.>".to_owned(),
             "$JS.API.CONSUMER.CREATE.*.*".to_owned(),
             "$JS.API.CONSUMER.RESET.*.*".to_owned(),
-            // Needed to replace the old shared inbox by one per workspace.
+            // Needed to replace the legacy shared inbox with one per workspace.
             format!("$JS.API.STREAM.DELETE.{INBOX}"),
         ],
         subscribe: vec![format!("{}.>", inbox_prefix(user))],
@@ -305,7 +306,7 @@ pub fn installer(user: &str) -> Permissions {
     }
 }
 
-/// The permissions for backups: write out streams, and see how far their consumers are.
+/// Returns the permissions for backups: export streams and read consumer positions.
 pub fn backup(user: &str) -> Permissions {
     let publish = [
         "$JS.API.STREAM.NAMES",
@@ -322,7 +323,7 @@ pub fn backup(user: &str) -> Permissions {
     }
 }
 
-/// The permissions of an operator's tool: read and follow the log, and list the running services.
+/// Returns the permissions of operator tools: read and tail the log, and list the running services.
 pub fn reader(streams: StreamCount) -> Permissions {
     let mut publish = reads(streams);
     publish.extend(follows(streams));
@@ -336,13 +337,13 @@ pub fn reader(streams: StreamCount) -> Permissions {
     }
 }
 
-/// The permissions of the archiver: read the log, write the parts and seals of the archive, check the
-/// progress of services, and purge. No other user may purge.
+/// Returns the permissions of the archiver: read the log, write archive parts and seals, check consumer progress,
+/// and purge. No other user may purge.
 pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     let mut publish = reads(streams);
     publish.extend(follows(streams));
     publish.extend([PARTS_ROOT, SEALS_ROOT].map(|root| format!("{root}.>")));
-    // The used storage, and its limit.
+    // Needed to read storage usage and its limit.
     publish.push("$JS.API.INFO".to_owned());
     publish.push(SERVERS_QUESTION.to_owned());
     for id in streams.streams() {
@@ -363,8 +364,8 @@ pub fn archiver(user: &str, streams: StreamCount) -> Permissions {
     }
 }
 
-/// The permissions of a subscriber to republished events: receive those of one workspace, or of all, and
-/// publish nothing.
+/// Returns the permissions of a subscriber to republished events: receive the events of one workspace or all
+/// workspaces, and publish nothing.
 pub fn events_reader(workspace: Option<&WorkspaceId>) -> Permissions {
     let subject = match workspace {
         Some(workspace) => format!("{REPUBLISHED_ROOT}.{workspace}.>"),
@@ -386,14 +387,14 @@ fn reads(streams: StreamCount) -> Vec<String> {
             format!("$JS.API.DIRECT.GET.{stream}"),
         ]);
     }
-    // Every process checks the settings of these streams when it connects. Their messages are only for
-    // consumers.
+    // Every process verifies the settings of these streams when it connects. Only consumers may read their
+    // messages.
     publish.extend([TIMERS, REFUSED, SPENT].map(|stream| format!("$JS.API.STREAM.INFO.{stream}")));
     publish.push(ACCOUNT_QUESTION.to_owned());
     publish
 }
 
-/// Returns true if a service follows the log without a durable consumer.
+/// Returns `true` if a service tails the log without a durable consumer.
 fn follows_log(service: Service) -> bool {
     match service {
         Service::Intake | Service::Projector => true,
@@ -414,8 +415,9 @@ fn follows(streams: StreamCount) -> Vec<String> {
         .collect()
 }
 
-/// The consumers that a reader must not create, because creating an existing consumer changes it. These are
-/// the durable consumers of all services, including the names in older logs, which contain only the purpose.
+/// Returns the consumer creation subjects denied to a reader, because creating an existing consumer modifies it.
+/// They cover the durable consumers of all other services, including the names in older logs, which contain only
+/// the purpose.
 fn never_follows(own: Option<Service>) -> Vec<String> {
     let others = Service::ALL.into_iter().filter(|it| Some(*it) != own);
     let by_purpose = others.flat_map(|service| {

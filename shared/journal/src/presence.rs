@@ -1,4 +1,4 @@
-//! The state of services and workers, from what the broker knows.
+//! The status of services and workers, according to the broker.
 
 use std::time::Duration;
 
@@ -7,17 +7,17 @@ use serde_json::json;
 
 use crate::{Journal, permissions::LISTENERS_QUESTION, request::Request};
 
-/// The broker's time limit for counting subscribers. It answers from memory.
+/// The timeout for counting subscribers. The broker responds from memory.
 const COUNTED_WITHIN: Duration = Duration::from_millis(500);
 
-/// What is known of one service. Everything is absent that the broker does not tell.
+/// The status of one service. Fields that the broker does not report are `None`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Presence {
-    /// Connections of its processes. Each process has one or two.
+    /// The number of connections from its processes. Each process has one or two.
     pub connections: Option<u64>,
-    /// Messages that no process has received yet. Absent for a service that consumes none.
+    /// The number of messages not yet delivered to any process. `None` for a service without consumers.
     pub waiting: Option<u64>,
-    /// Messages that were received and are not finished.
+    /// The number of messages delivered but not yet finished.
     pub under_way: Option<u64>,
 }
 
@@ -26,7 +26,7 @@ pub struct Presence {
 pub enum Subscribed {
     Yes,
     No,
-    /// The first server of a cluster to respond has no such connection. Another one may.
+    /// The first cluster server to respond has no such connection, but another server may.
     NotOnThisServer,
 }
 

@@ -1,4 +1,4 @@
-//! Request and reply, outside the log. Used for calls of skills and for the endpoints of the API.
+//! Request-reply outside the log, used for skill calls and API endpoints.
 
 use std::{fmt, time::Duration};
 
@@ -11,8 +11,8 @@ use contracts::{
 
 use crate::Unavailable;
 
-/// The smallest message limit that the broker must have, including headers. It fits a stored piece of an
-/// object, an inline payload, a page of filters, and a request or its answer.
+/// The minimum message size limit that the broker must have, including headers. Large enough for an object piece,
+/// an inline payload, a page of filters, or a request or response.
 pub const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
 
 /// A request to a process that serves a subject. It may be executed even if no reply arrives.
@@ -22,7 +22,7 @@ pub struct Request {
     pub headers: Vec<(String, String)>,
     pub payload: Bytes,
     pub timeout: Duration,
-    /// True to use a separate connection, so that no other answer can break it.
+    /// Whether to use a dedicated connection that no other response can break.
     pub apart: bool,
 }
 
@@ -33,7 +33,7 @@ pub struct Reply {
 }
 
 impl Reply {
-    /// The first header with this name.
+    /// Returns the value of the first header with this name.
     pub fn header(&self, name: &str) -> Option<&str> {
         let found = self.headers.iter().find(|(header, _)| header == name);
         found.map(|(_, value)| value.as_str())
@@ -42,46 +42,47 @@ impl Reply {
 
 #[derive(Debug, thiserror::Error)]
 pub enum RequestError {
-    /// Certain: no process received the request.
-    #[error("nobody serves `{subject}`")]
+    /// No process received the request, so it was definitely not executed.
+    #[error("no process is serving `{subject}`")]
     NoResponders { subject: String },
-    /// Certain: the request was not sent.
-    #[error("`{subject}` cannot be asked: the connection to the broker is lost")]
+    /// The request was definitely not sent.
+    #[error("cannot send a request to `{subject}`: not connected to the broker")]
     NotConnected { subject: String },
-    /// The request may have been executed. An answer, to this or another request, broke the connection.
-    #[error("the connection ended before `{subject}` answered")]
+    /// The request may have been executed. A response to this or another request broke the connection.
+    #[error("the connection closed before `{subject}` responded")]
     Ended { subject: String },
     /// The request may have been executed.
-    #[error("no answer from `{subject}` within {} ms", timeout.as_millis())]
+    #[error("no response from `{subject}` within {} ms", timeout.as_millis())]
     Timeout { subject: String, timeout: Duration },
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
 }
 
-/// The subject that serves a skill of a workspace. The name is encoded, so it cannot reach another workspace.
+/// Returns the subject for a workspace's skill. The name is encoded so that it cannot match another workspace's
+/// subjects.
 pub fn skill_subject(workspace: &WorkspaceId, name: &str) -> String {
     format!("{SKILL_ROOT}.{workspace}.{}", encode_token(name))
 }
 
-/// The requests for a served subject.
+/// The incoming requests on a served subject.
 #[async_trait]
 pub trait Requests: Send {
-    /// Waits for the next request. Returns `None` once the connection is closed. Safe to cancel.
+    /// Waits for the next request. Returns `None` once the connection is closed. Cancel-safe.
     async fn next(&mut self) -> Option<Incoming>;
 
-    /// Stops accepting requests. [`Self::next`] still returns those that have arrived, and then `None`.
+    /// Stops accepting requests. [`Self::next`] returns those that have already arrived, and then `None`.
     async fn drain(&mut self);
 }
 
-/// The most headers that a request may have. A request with more is refused, because its meaning is unknown
-/// if some headers are left out.
+/// The maximum number of headers in a request. A request with more is rejected, because dropping some could change
+/// its meaning.
 pub const HEADERS_MAX: usize = 64;
 
-/// A request to be answered.
+/// An incoming request that awaits a response.
 pub struct Incoming {
     pub subject: String,
     pub headers: Vec<(String, String)>,
-    /// True if there were more headers than [`HEADERS_MAX`]. In that case `headers` is empty.
+    /// Whether the request had more than [`HEADERS_MAX`] headers. If so, `headers` is empty.
     pub too_many_headers: bool,
     pub payload: Bytes,
     /// The reply subject on the broker.

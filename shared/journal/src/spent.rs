@@ -1,17 +1,17 @@
-//! The totals of budgets that releases before rules version 3 kept outside the log.
+//! The budget totals that releases before rules version 3 stored outside the log.
 //!
-//! Nothing writes them any more. The verifier copies one into the log when a step needs it, and the broker deletes
-//! each when its window has ended.
+//! This release only reads them. The verifier copies a total into the log when a step needs it, and the broker
+//! deletes each total when its window ends.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use contracts::{canonical::Digest, ids::WorkspaceId};
 
-/// The root of the subjects of totals, followed by the workspace and the id.
+/// The subject prefix for totals, followed by the workspace and the ID.
 pub const SPENT_ROOT: &str = "cp.spent";
 
-/// The totals that were found, as JSON, by their ids.
+/// The totals that were found, as JSON, keyed by ID.
 pub type SpentTotals = BTreeMap<Digest, Bytes>;
 
 pub(crate) fn subject(workspace: &WorkspaceId, id: &Digest) -> String {

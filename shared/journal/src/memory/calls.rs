@@ -1,4 +1,4 @@
-//! Request and reply.
+//! In-memory request-reply.
 
 use async_trait::async_trait;
 use tokio::{
@@ -13,7 +13,7 @@ use crate::{
     request::{HEADERS_MAX, Incoming, Reply, Request, RequestError, Requests, Respond},
 };
 
-/// The number of requests that can wait for one server. Further ones are lost, as on a slow connection.
+/// The number of requests that can be queued for one server. Further requests are dropped, as on a slow connection.
 const QUEUE: usize = 1024;
 
 impl MemoryJournal {
@@ -32,7 +32,7 @@ impl MemoryJournal {
             headers,
             payload,
             timeout: patience,
-            // No answer in memory can break a connection.
+            // An in-memory response cannot break a connection.
             apart: _,
         } = request;
         let (responder, answer) = oneshot::channel();
@@ -41,7 +41,7 @@ impl MemoryJournal {
             too_many_headers: headers.len() > HEADERS_MAX,
             headers,
             payload,
-            // Memory has no accounts, so every asker counts as being in another account.
+            // There are no accounts in memory, so treat every request as cross-account.
             reply: Some(format!("{ACROSS_ACCOUNTS}memory")),
             responder: Box::new(Responder(responder)),
         };
@@ -55,7 +55,7 @@ impl MemoryJournal {
             let Some(found) = found else {
                 return Err(RequestError::NoResponders { subject });
             };
-            // Rotates the servers, so that the next request goes to the next one.
+            // Rotate the servers for round-robin delivery.
             let server = state.servers.remove(found);
             let sent = server.requests.try_send(incoming).is_ok();
             state.servers.push(server);
@@ -102,7 +102,7 @@ struct Responder(oneshot::Sender<Reply>);
 #[async_trait]
 impl Respond for Responder {
     async fn respond(self: Box<Self>, reply: Reply) -> Result<(), Unavailable> {
-        // The asker may have given up.
+        // The requester may have given up.
         let _ = self.0.send(reply);
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Consuming, and following the log.
+//! In-memory consumers and log tailing.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -80,7 +80,7 @@ impl Deliveries for Member {
             .shared
             .until(|state| state.next_delivery(consumer, member, count))
             .await;
-        // The message may be delivered again at a new instant.
+        // The message now has a new redelivery deadline.
         self.shared.deadlines.notify_one();
         Delivery {
             message: Arc::new(message),
@@ -123,7 +123,7 @@ impl Acknowledge for Handle {
 
     async fn in_progress(&self) -> Result<(), Unavailable> {
         self.shared.lock().postpone(&self.consumer, self.key, None);
-        // The message is now due at a later instant, and the earlier one may pass without effect.
+        // The redelivery deadline has moved later, so the earlier one may pass without effect.
         self.shared.deadlines.notify_one();
         Ok(())
     }

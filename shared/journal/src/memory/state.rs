@@ -29,7 +29,7 @@ use crate::{
     turn::Turn,
 };
 
-/// The messages or timers that will wake an aggregate.
+/// The messages or timers that will trigger processing of an aggregate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Waking {
     /// An unacknowledged message, or a timer that replaces one.
@@ -43,16 +43,16 @@ pub(super) struct State {
     streams: BTreeMap<StreamId, Vec<Stored>>,
     /// The live messages by subject.
     subjects: BTreeMap<String, (StreamId, u64)>,
-    /// Archived and purged messages, by subject and sequence. Guards do not see them, so a subject may occur
-    /// twice.
+    /// Archived and purged messages, by subject and sequence. Concurrency checks do not see them, so a subject may
+    /// occur twice.
     archived: BTreeMap<(String, u64), StreamId>,
     /// The last purged sequence of each stream.
     purged: BTreeMap<StreamId, u64>,
     pub objects: BTreeMap<Digest, Bytes>,
 
-    /// Armed timers by slot. Arming a slot again replaces its timer.
+    /// Scheduled timers by slot. Scheduling in an occupied slot replaces its timer.
     armed: BTreeMap<String, Armed>,
-    /// Fired timers that are not acknowledged, numbered in the order of firing.
+    /// Fired but unacknowledged timers, numbered in firing order.
     fired: BTreeMap<u64, Timer>,
     timers_fired: u64,
     consumers: BTreeMap<String, Consumer>,
@@ -61,7 +61,7 @@ pub(super) struct State {
     pub members: u64,
     pub epoch: u64,
     pub lag: usize,
-    /// True if reads and guards of executions find nothing.
+    /// Whether reads and concurrency checks on executions find nothing.
     pub is_unread: bool,
     pub lost_answers: u32,
     pub failing_appends: u32,
@@ -75,17 +75,17 @@ pub(super) struct Server {
     pub requests: mpsc::Sender<Incoming>,
 }
 
-/// A process that hears of turns.
+/// A subscriber to turn announcements.
 type Listener = mpsc::Sender<Turn>;
 
-/// A callback for every message when it is stored.
+/// A callback that receives each message as it is stored.
 type Observer = Box<dyn Fn(&Entry) + Send + Sync>;
 
-/// A message of a stream.
+/// A stored stream message.
 pub(super) struct Stored {
     at: Timestamp,
     pub raw: Raw,
-    /// The decoded event, if it can be decoded. It is decoded only once, because it has many readers.
+    /// The decoded event, if the message is valid. Cached because it has many readers.
     recorded: Option<Recorded>,
 }
 
@@ -127,9 +127,9 @@ pub(super) type Key = (Option<StreamId>, u64);
 
 struct Unacknowledged {
     delivered: u64,
-    /// The member that has the message, until it is given back.
+    /// The member that holds the message, until it is returned.
     member: Option<u64>,
-    /// The instant from which any member may receive the message.
+    /// When the message becomes available for redelivery to any member.
     again_at: Timestamp,
 }
 
@@ -174,7 +174,7 @@ impl State {
         self.now
     }
 
-    /// Sets the time. Returns true if a timer fired, or if a message may be delivered again.
+    /// Advances the time. Returns `true` if a timer fired or a message became available for redelivery.
     pub fn advance(&mut self, to: Timestamp) -> bool {
         let before = self.now;
         self.now = self.now.max(to);
@@ -198,17 +198,17 @@ impl State {
                 Some(Message::Event { recorded, .. }) => recorded.subject.to_string(),
                 Some(Message::Timer(timer)) => format!("timer `{}`", timer.key),
                 Some(Message::Letter { raw, .. } | Message::Unreadable { raw, .. }) => raw.subject,
-                None => "what is gone".to_owned(),
+                None => "a deleted message".to_owned(),
             };
             format!(
-                "{name} has {what}, delivered {} times, again at {}",
+                "{name} has {what}, delivered {} times, next redelivery at {}",
                 message.delivered, message.again_at
             )
         })
         .collect()
     }
 
-    /// The number of unanswered messages that one member of a consumer holds.
+    /// Returns the number of outstanding messages held by one member of a consumer.
     pub fn held_by(&self, consumer: &str, member: u64) -> usize {
         let messages = self
             .consumers
@@ -255,7 +255,7 @@ impl State {
         Waking::Timers(armed.iter().map(|timer| timer.key.clone()).collect())
     }
 
-    /// Returns true if a consumer wants a message of this aggregate and has not acknowledged it.
+    /// Returns `true` if this aggregate has a message that a matching consumer has not acknowledged.
     fn is_pending(&self, aggregate: &AggregateId, count: StreamCount) -> bool {
         let stream = count.stream_of(aggregate);
         let prefix = format!("{}.", aggregate.prefix());
@@ -288,7 +288,7 @@ impl State {
             })
     }
 
-    /// The number of events that make a service start new work and that no member has received yet.
+    /// Counts the events that start new work and have not yet been delivered to any member.
     pub fn waiting(&self, streams: &[StreamId]) -> u64 {
         let consumers = self.consumers.values();
         let driving = consumers.filter(|consumer| consumer.spec.purpose == Purpose::Drive);
@@ -335,19 +335,19 @@ impl State {
             .map_or(0, |messages| messages.len() as u64)
     }
 
-    /// The messages of a stream after a sequence.
+    /// Returns the messages of a stream after a sequence.
     pub fn after(&self, stream: StreamId, after: u64) -> impl Iterator<Item = (u64, &Stored)> {
         let messages = self.streams.get(&stream).map_or(&[][..], Vec::as_slice);
         let skipped = usize::try_from(after).unwrap_or(usize::MAX);
         (after + 1..).zip(messages.iter().skip(skipped))
     }
 
-    /// Returns true if reads and guards work for this stream.
+    /// Returns `true` if reads and concurrency checks work on this stream.
     pub fn can_read(&self, stream: StreamId) -> bool {
         !self.is_unread || stream == StreamId::Catalogue
     }
 
-    /// The last sequence that a reader can see.
+    /// Returns the last sequence visible to a reader.
     pub fn visible_end(&self, stream: StreamId, read: Read) -> u64 {
         let hidden = match read {
             Read::Nearest => self.lag as u64,
@@ -366,7 +366,7 @@ impl State {
         self.fire();
     }
 
-    /// The executions with an armed timer of a service under `key`.
+    /// Lists the executions that have a timer scheduled for `service` under `key`.
     pub fn armed(&self, service: Service, workspace: &WorkspaceId, key: &str) -> Vec<AggregateId> {
         let timers = self.armed.values().map(|armed| &armed.timer);
         let named = timers.filter(|timer| timer.service == service && timer.key == key);
@@ -376,7 +376,7 @@ impl State {
         executions.cloned().collect()
     }
 
-    /// Fires all due timers, and returns true if there were any.
+    /// Fires all due timers. Returns `true` if there were any.
     fn fire(&mut self) -> bool {
         let now = self.now;
         let mut due: Vec<_> = self
@@ -406,7 +406,7 @@ impl State {
         self.members
     }
 
-    /// The next message for a member of a consumer. Repeated deliveries come before new messages.
+    /// Returns the next message for a member of a consumer. Redeliveries take priority over new messages.
     pub fn next_delivery(
         &mut self,
         consumer: &str,
@@ -512,7 +512,7 @@ impl State {
         }
     }
 
-    /// Returns all messages of a member, so that others can receive them.
+    /// Releases all messages held by a member for redelivery.
     pub fn leave(&mut self, consumer: &str, member: u64) {
         let Some(consumer) = self.consumers.get_mut(consumer) else {
             return;

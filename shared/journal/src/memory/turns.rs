@@ -1,4 +1,4 @@
-//! Turns, sent from one process to all others.
+//! Turn announcements, broadcast from one process to all others.
 
 use async_trait::async_trait;
 use tokio::sync::mpsc;
@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 use super::MemoryJournal;
 use crate::turn::{Turn, Turns};
 
-/// The number of turns that can wait for one listener. Further ones are lost, as on a slow connection.
+/// The number of turns that can be queued for one listener. Further turns are dropped, as on a slow connection.
 const QUEUE: usize = 1024;
 
 impl MemoryJournal {

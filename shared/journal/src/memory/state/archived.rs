@@ -1,11 +1,11 @@
-//! The live and the archived messages, as readers and guards see them.
+//! Live and archived messages, as seen by readers and by concurrency checks.
 
 use contracts::position::StreamId;
 
 use super::{State, Stored};
 
 impl State {
-    /// Messages whose subjects begin with `prefix`, live and archived, in the order of sequences.
+    /// Returns the live and archived messages whose subjects start with `prefix`, in sequence order.
     pub fn beginning_with(&self, prefix: &str) -> Vec<(u64, &Stored)> {
         let archived = self.archived.range((prefix.to_owned(), 0)..);
         let archived = archived.take_while(|((subject, _), _)| subject.starts_with(prefix));
@@ -16,7 +16,7 @@ impl State {
         found
     }
 
-    /// Like [`Self::beginning_with`], but only for live messages. Guards see only these.
+    /// Like [`Self::beginning_with`], but returns only live messages, which are all that concurrency checks see.
     pub fn live_beginning_with(&self, prefix: &str) -> Vec<(u64, &Stored)> {
         let live = self.subjects.range(prefix.to_owned()..);
         let live = live.take_while(|(subject, _)| subject.starts_with(prefix));
@@ -31,7 +31,7 @@ impl State {
             .collect()
     }
 
-    /// Archives messages up to a sequence, as far as consumers have acknowledged them. At least one message
+    /// Archives messages up to a sequence, but only those that consumers have acknowledged. At least one message
     /// stays live. Returns the last purged sequence.
     pub fn archive(&mut self, stream: StreamId, through: u64) -> u64 {
         let floors = self.consumers.values().filter_map(|consumer| {
