@@ -1,4 +1,4 @@
-//! The position that the read model has reached, for callers who wait for it.
+//! Tracks the position of the read model, for callers who wait for it to catch up.
 
 use std::{
     sync::{
@@ -15,8 +15,8 @@ use contracts::{
 use edge::http::input::{INVALID_VALUE, one_finding};
 use tokio::sync::{Notify, watch};
 
-/// The time a query waits for the position that its caller has seen. The projection lags by milliseconds. If
-/// it lags more, the read model is being rebuilt.
+/// How long a query waits for the read model to reach the caller's position. The projection normally lags by
+/// milliseconds; a longer lag means that the read model is being rebuilt.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The positions of the read model, updated after each stored batch.
@@ -27,7 +27,7 @@ pub struct Reached {
     waits: Arc<Waits>,
 }
 
-/// The callers who wait for a position. While there are any, the projection delays nothing.
+/// The callers waiting for a position. While there are any, the projection does not delay its writes.
 #[derive(Debug, Default)]
 pub struct Waits {
     waiting: AtomicUsize,
@@ -42,7 +42,7 @@ impl Waits {
         self.waiting.load(Ordering::Relaxed) > 0
     }
 
-    /// Returns when another caller begins to wait.
+    /// Completes when another caller starts waiting.
     pub async fn changed(&self) {
         self.come.notified().await;
     }
@@ -73,7 +73,7 @@ impl Reached {
         }
     }
 
-    /// Waits until the read model is as recent as `wanted`.
+    /// Waits until the read model has reached `wanted`.
     pub async fn at_least(&self, wanted: Option<&Positions>) -> Result<(), Problem> {
         let Some(wanted) = wanted else {
             return Ok(());
@@ -88,23 +88,23 @@ impl Reached {
         if let Ok(Ok(_)) = tokio::time::timeout(PATIENCE, covered).await {
             return Ok(());
         }
-        // The read model is too far behind, or the projection has ended.
+        // The read model is lagging too far behind, or the projection has stopped.
         let reached = self.positions.borrow().clone();
         Err(Problem::of(Code::PositionNotReached).with_position(reached))
     }
 
-    /// Returns true if the read model is as recent as `wanted` now.
+    /// Returns true if the read model has already reached `wanted`.
     pub fn covers(&self, wanted: &Positions) -> bool {
         self.positions.borrow().covers(wanted)
     }
 
-    /// Refuses a position in a stream that this log does not have, because it would never be reached.
+    /// Rejects a position in a stream that this log does not have, because it would never be reached.
     pub fn check(&self, wanted: &Positions) -> Result<(), Problem> {
         let known = wanted.iter().all(|it| self.streams.contains(&it.stream));
         if known {
             Ok(())
         } else {
-            let message = "it is a position in another log: take it from an answer of this one";
+            let message = "the position belongs to a different log: use a position returned by this deployment";
             Err(one_finding("/atLeast", INVALID_VALUE, message.to_owned()))
         }
     }

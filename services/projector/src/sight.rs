@@ -1,5 +1,5 @@
-//! The right to see payloads. The grants for it open all payloads. Without them, a caller sees only those of
-//! its own requests.
+//! Access control for payloads. A caller with the payload grants can see all payloads. Other callers can see only
+//! those of their own requests.
 
 use contracts::{facts::Actor, problem::Problem, registry::Grant};
 use domain::trace::Payloads;
@@ -22,13 +22,13 @@ impl Sight {
         }
     }
 
-    /// Returns true if the caller may see the payloads of what `requester` asked for. If a person acted under
-    /// another's name, both count as requesters. Neither may vote on the request.
+    /// Returns true if the caller may see the payloads of a request by `requester`. If one person acted on behalf
+    /// of another, both count as requesters. Neither may vote on the request.
     pub fn holds(&self, requester: Option<&Actor>) -> bool {
         self.sees_all || requester.is_some_and(|asked| asked.shares_a_person_with(&self.reader))
     }
 
-    /// Returns the detail in which payloads are shown to a caller who did not ask for them.
+    /// Returns the level of payload detail for a caller who did not explicitly request payloads.
     pub fn payloads(&self, requester: Option<&Actor>) -> Payloads {
         if self.holds(requester) {
             Payloads::Whole
@@ -37,7 +37,7 @@ impl Sight {
         }
     }
 
-    /// Refuses payloads that the caller may not see.
+    /// Fails if the caller may not see the payloads.
     pub fn require(&self, requester: Option<&Actor>) -> Result<(), Problem> {
         if self.holds(requester) {
             Ok(())

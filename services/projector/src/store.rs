@@ -1,5 +1,5 @@
-//! Measures how full the broker is, and whether each of its servers stores. That happens when somebody reads
-//! the metrics, and after something was archived.
+//! Measures the broker's storage usage and checks whether each of its servers is storing data. Runs when the
+//! metrics are scraped and after archiving.
 
 use std::{convert::Infallible, time::Duration};
 
@@ -8,8 +8,8 @@ use journal::chain;
 use journal::jetstream::Archiver;
 use tokio::time::Instant;
 
-/// The time until the broker is asked about its servers again after a refusal. A broker with an older
-/// configuration refuses the question, and logs each refusal.
+/// The delay before querying the broker's servers again after a denied request. A broker with an older
+/// configuration denies the request and logs each denial.
 const ASKED_AGAIN_AFTER: Duration = Duration::from_mins(10);
 
 pub async fn watch(host: &Host, archiver: &Archiver) -> Infallible {
@@ -26,7 +26,7 @@ pub async fn watch(host: &Host, archiver: &Archiver) -> Infallible {
             }
             Err(error) => {
                 let reason = chain(&error);
-                tracing::debug!(reason, "the broker does not say how full it is");
+                tracing::debug!(reason, "failed to query the broker's storage usage");
             }
         }
         if refused.is_none_or(|since| since.elapsed() > ASKED_AGAIN_AFTER) {
@@ -39,13 +39,13 @@ pub async fn watch(host: &Host, archiver: &Archiver) -> Infallible {
                 }
                 Err(error) => {
                     let reason = chain(&error);
-                    tracing::debug!(reason, "the broker's servers cannot be asked");
+                    tracing::debug!(reason, "failed to query the broker's servers");
                 }
             }
         }
         if is_half_full && !was_half_full {
             tracing::warn!(
-                "the broker's store is more than half full: give it more room before it refuses appends"
+                "the broker's storage is more than half full: add capacity before it starts rejecting appends"
             );
         }
         was_half_full = is_half_full;

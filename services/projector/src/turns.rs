@@ -1,6 +1,6 @@
-//! Limits on the questions that are worked on at once, for one principal and for all together. Both a single
-//! question and all of them take bounded resources. A principal with many questions waits for its own, and
-//! does not hold up others.
+//! Concurrency limits for queries, per principal and in total. They bound the resources used by all queries
+//! together, each of which is itself bounded. A principal with many queries waits for its own to finish and does
+//! not block other principals.
 
 use std::{
     collections::BTreeMap,
@@ -19,36 +19,36 @@ use tokio::{
     time::timeout,
 };
 
-/// The time a question waits for its turn. Most questions take milliseconds.
+/// How long a query waits for a slot. Most queries take milliseconds.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The turns for questions of one kind.
+/// The concurrency slots for one kind of query.
 pub struct Turns {
     limits: Limits,
     of_all: Arc<Semaphore>,
-    /// The turns of each principal with open questions.
+    /// The slots of each principal that has queries in flight.
     of_one: Mutex<BTreeMap<(WorkspaceId, PrincipalId), Weak<Semaphore>>>,
 }
 
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     pub of_all: usize,
-    /// The limit for one principal. Its next question waits for its earlier ones before it competes with
-    /// those of others. Many questions of one principal therefore do not delay a question of another.
+    /// The limit per principal. A query waits for a slot of its own principal before it competes for a shared one,
+    /// so many queries from one principal do not delay another principal's query.
     pub of_one: usize,
-    /// The limited work, such as `verdicts explained`.
+    /// A description of the limited work, for error messages.
     pub what: &'static str,
 }
 
-/// Held while a question is worked on.
+/// A slot, held while a query runs.
 pub struct Turn {
     _of_one: OwnedSemaphorePermit,
     _of_all: OwnedSemaphorePermit,
 }
 
 impl Turn {
-    /// Runs the work on another thread than that of the service. The work goes on if its caller leaves, and
-    /// keeps its turn until it has ended.
+    /// Runs the work on a blocking thread. The work continues if the caller disconnects, and holds its slot until
+    /// it finishes.
     pub async fn work<T: Send + 'static>(
         self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -59,7 +59,7 @@ impl Turn {
             done
         });
         working.await.map_err(|error| {
-            tracing::error!(%error, "a question cannot be answered");
+            tracing::error!(%error, "query task failed");
             Problem::of(Code::Internal)
         })
     }
@@ -81,13 +81,15 @@ impl Turns {
             what,
         } = self.limits;
         let full = |limit: usize, whose: &str| {
-            let detail = format!("the limit is {limit} {what} at once, {whose}: try later");
+            let detail = format!(
+                "the concurrency limit of {limit} {what} {whose} has been reached: retry later"
+            );
             Problem::new(Code::RateLimited, detail)
         };
         let own = permit(&self.turns_of(principal)).await;
-        let own = own.ok_or_else(|| full(of_one, "of one principal"))?;
+        let own = own.ok_or_else(|| full(of_one, "per principal"))?;
         let shared = permit(&self.of_all).await;
-        let shared = shared.ok_or_else(|| full(of_all, "of all callers"))?;
+        let shared = shared.ok_or_else(|| full(of_all, "across all callers"))?;
         Ok(Turn {
             _of_one: own,
             _of_all: shared,
@@ -95,7 +97,7 @@ impl Turns {
     }
 
     fn turns_of(&self, principal: &Principal) -> Arc<Semaphore> {
-        // A panic cannot leave the counters half-changed.
+        // A panic cannot leave the counters partially updated.
         let mut of_one = self.of_one.lock().unwrap_or_else(PoisonError::into_inner);
         of_one.retain(|_, turns| turns.strong_count() > 0);
         let key = (principal.workspace.clone(), principal.actor.id.clone());

@@ -1,4 +1,5 @@
-//! Checks whether workers serve a skill now. The broker knows who is subscribed, so no worker is called.
+//! Checks whether any worker is connected for a skill. It queries the broker's subscriptions, so no worker is
+//! called.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},
@@ -13,18 +14,18 @@ use journal::{
 };
 use tokio::time::Instant;
 
-/// The time until a broker that has not answered is asked again. Without it, each list would wait for the
+/// The delay before querying an unresponsive broker again. Without it, every list request would wait for the
 /// broker.
 const ASKED_AGAIN_AFTER: Duration = Duration::from_mins(1);
 
 #[derive(Default)]
 pub struct Workers {
-    /// The time since which the broker does not answer.
+    /// When the broker last failed to respond.
     silent: Mutex<Option<Instant>>,
 }
 
 impl Workers {
-    /// Returns true if workers serve the entry point, or `None` if the broker does not tell.
+    /// Returns whether a worker is connected for the entry point, or `None` if the broker cannot determine that.
     pub async fn serve(
         &self,
         journal: &dyn Journal,
@@ -47,7 +48,7 @@ impl Workers {
     }
 
     fn silent(&self) -> MutexGuard<'_, Option<Instant>> {
-        // A panic cannot leave an instant half-written.
+        // A panic cannot leave the timestamp partially written.
         self.silent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -50,7 +50,7 @@ pub async fn list(
     })
 }
 
-/// Shows a schedule, with its draft and metadata if the caller asks for them.
+/// Builds a schedule's summary, including its draft and metadata if the caller requested them.
 fn shown(found: Found, sight: Option<&Sight>, now: Timestamp) -> Result<ScheduleSummary, Problem> {
     let Found {
         created,

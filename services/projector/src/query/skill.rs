@@ -26,9 +26,8 @@ use crate::{
     log::{refusal, unavailable},
 };
 
-/// Lists the skills that the workspace may use: its own, shared ones and built-in ones. They are ordered by
-/// key, then by version with the newest first. `includeDisabled` adds those that are disabled, requested or
-/// rejected.
+/// Lists the skills that the workspace may use: its own, shared and built-in skills. They are ordered by key, then
+/// by version, newest first. `includeDisabled` adds disabled, requested and rejected skills.
 pub async fn list(
     api: &Api,
     principal: &Principal,
@@ -41,7 +40,7 @@ pub async fn list(
         findings.add(
             "/offset",
             INVALID_VALUE,
-            "a cursor says where the list goes on: leave one of the two",
+            "specify either `cursor` or `offset`, not both",
         );
     }
     let after = pages.read(input.cursor.as_deref(), after, &mut findings);
@@ -70,10 +69,9 @@ pub async fn list(
     })
 }
 
-/// The place of a skill in a list. It has only parts that identify a row and never change, so no two rows
-/// have the same place and none moves: the key, the version, and whether the skill is shared. The version is
-/// there as text too, in case it cannot be compared. A shared skill may have the key and the version of one
-/// of the workspace's own.
+/// The sort key of a skill: its key, its version, and whether it is shared. These parts identify a row and never
+/// change, so the order is unique and stable. The version is also included as a string, in case it cannot be
+/// parsed. A shared skill may have the same key and version as one of the workspace's own.
 type Order = (String, Reverse<Option<Version>>, String, bool);
 
 fn order(Listed { skill, is_shared }: &Listed) -> Order {
@@ -107,8 +105,7 @@ fn after(text: &str) -> Option<Order> {
         .then(|| placed(key, version, is_shared))
 }
 
-/// Checks a skill against the trust of the active bundle, and against the installed skills. Nothing is
-/// recorded.
+/// Verifies a skill against the active bundle's trust document and the installed skills. Nothing is recorded.
 pub async fn verify(
     api: &Api,
     principal: &Principal,
@@ -122,7 +119,7 @@ pub async fn verify(
     let skill = loaded.map_err(refusal)?;
     let (now, workspace) = (api.host.now(), workspace.clone());
     let turn = api.turns.take(principal).await?;
-    // The check compiles the skill's schemas, which may take a while.
+    // The check compiles the skill's schemas, which can be slow.
     let checking = turn.work(move || {
         let request = Request {
             skill_key: &input.skill_key,
@@ -131,7 +128,7 @@ pub async fn verify(
             manifest: &input.manifest,
         };
         let mut checked = check_skill(&workspace, &skill, &request, RULES, &catalogue, now);
-        // A version that is already installed may be installed again unchanged, so it is not reviewed.
+        // An installed version may be reinstalled unchanged, so it is not reviewed.
         if !skill.installed.contains_key(request.version.as_str()) {
             let issues = skills::review::issues(request.manifest);
             checked.report.verified &= issues.is_empty();
@@ -166,7 +163,7 @@ pub(super) fn unconfirmed(error: &FollowError) -> Problem {
     match error {
         FollowError::Unavailable(error) => unavailable(error),
         FollowError::Newer(_) | FollowError::Unreadable { .. } | FollowError::CutBack { .. } => {
-            tracing::error!(reason = chain(error), "the catalogue cannot be read");
+            tracing::error!(reason = chain(error), "cannot read the catalog");
             Problem::new(Code::LogUnavailable, error.to_string())
         }
     }

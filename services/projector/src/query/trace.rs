@@ -50,8 +50,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     })
 }
 
-/// Answers a part of a trace from the read model, so that a long history need not be read for it. Returns
-/// `None` if the history is unknown or broken. The log then says what is wrong.
+/// Returns part of a trace from the read model, which avoids reading a long history. Returns `None` if the history
+/// is unknown or corrupt, so that the caller reads the log and reports the error.
 async fn part(
     api: &Api,
     principal: &Principal,
@@ -62,7 +62,7 @@ async fn part(
         .is_some_and(|limit| !(1..=LIMIT_MAX).contains(&limit))
     {
         let mut findings = Findings::default();
-        let message = format!("use 1 to {LIMIT_MAX}, and `after` for what follows");
+        let message = format!("must be between 1 and {LIMIT_MAX}: use `after` to get more entries");
         findings.add("/limit", INVALID_VALUE, message);
         findings.none()?;
     }
@@ -101,7 +101,7 @@ async fn part(
     }))
 }
 
-/// The entry of a single event. Its status depends on the events before, so it is given.
+/// Builds the entry for a single event. The status is passed in, because it depends on earlier events.
 fn entry(event: &Recorded, status: Status, payloads: Payloads) -> Option<TraceEntry> {
     let entry = entries(slice::from_ref(event), payloads).pop()?;
     Some(TraceEntry { status, ..entry })
@@ -123,7 +123,7 @@ fn payloads(
     Ok(Payloads::Whole)
 }
 
-/// Returns the requester of an execution, whom its first event names.
+/// Returns the requester of an execution, which is recorded in its first event.
 pub fn requester(events: &[Recorded]) -> Option<&Actor> {
     let Event::IntentReceived(intent) = &events.first()?.event else {
         return None;

@@ -9,7 +9,7 @@ use contracts::{
 use domain::execution::{Known, Step};
 use serde_json::Value;
 
-/// Returns the values of each step of the plan. `known` is the fold of `events`.
+/// Returns the inputs and outputs of each step in the plan. `known` is the fold of `events`.
 pub fn of(known: &Known, events: &[Recorded]) -> Vec<StepValues> {
     let mut replies = replies(events);
     let values = known.effective_steps().map(|step| {
@@ -25,8 +25,8 @@ pub fn of(known: &Known, events: &[Recorded]) -> Vec<StepValues> {
     values.collect()
 }
 
-/// The native result and the deviations in the last reply for each step. They are read from the events,
-/// because no decision needs them and the state therefore omits them.
+/// Returns the native result and the schema deviations from the last reply for each step. They are read from the
+/// events, because the state omits them: no decision needs them.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "no other event ends or resets an attempt"

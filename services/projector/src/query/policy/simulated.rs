@@ -1,4 +1,4 @@
-//! `controlPlane.policy.simulate`: judges the recorded verdicts again with a bundle that decides nothing yet.
+//! `controlPlane.policy.simulate`: reevaluates recorded verdicts with a candidate bundle, without activating it.
 
 use std::{cmp::Ordering, collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -35,12 +35,11 @@ use crate::{
     query::{Findings, cursor::List, execution},
 };
 
-/// The time after which the remaining executions are left to the next request. A bundle may have a thousand
-/// policies, and a plan many steps.
+/// The time limit for one page, after which the remaining executions are left for the next request. A bundle may
+/// have a thousand policies, and a plan many steps.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-/// The bytes of changes after which the rest is left to the next request too, so that an answer fits into one
-/// message over NATS.
+/// The size limit for the changes in one page, so that a response fits in one NATS message.
 const BYTES_MAX: usize = 512 * 1024;
 
 pub async fn simulate(
@@ -108,11 +107,12 @@ fn refused(findings: Vec<BundleFinding>) -> Problem {
     Problem::of(Code::PolicyRefused).with_findings(findings.collect())
 }
 
-/// A bundle that is tried.
+/// The bundle being simulated.
 struct Trial<'a> {
     engine: &'a Engine,
     hash: Digest,
-    /// How past steps stand in its limits, or `None` if too much happened to tell.
+    /// The usage of its budgets at the time of each past step, or `None` if there was too much activity to compute
+    /// it.
     standings: Option<Arc<Standings>>,
 }
 
@@ -122,7 +122,7 @@ struct Page {
     provisional: u32,
     changed: Vec<ChangedVerdict>,
     not_judged: Vec<NotJudged>,
-    /// `None` if no executions are left.
+    /// The position after which the next page starts, or `None` if no executions remain.
     goes_on_after: Option<Place>,
 }
 
@@ -131,7 +131,7 @@ impl Page {
         let (began, mut bytes) = (Instant::now(), 0);
         let mut page = Self::default();
         for (at, OnRecord { place, events }) in executions.iter().enumerate() {
-            // Unreadable events are left out.
+            // Unreadable events are skipped.
             let events: Vec<_> = events.iter().flat_map(Raw::decode).collect();
             match trial.judged_again(place.id, &events) {
                 None => {}
@@ -163,8 +163,8 @@ impl Page {
 type Steps = BTreeMap<StepId, ChangedStep>;
 
 impl Trial<'_> {
-    /// Returns the last verdict on each step and the new one, or `None` if there is no verdict on the plan. The
-    /// error says why the plan cannot be judged again.
+    /// Returns the last recorded verdict and the simulated verdict for each step, or `None` if the plan has no
+    /// verdict. The error explains why the plan cannot be reevaluated.
     fn judged_again(
         &self,
         execution: ExecutionId,
@@ -173,11 +173,13 @@ impl Trial<'_> {
         let verified = last_verdict(events)?;
         let Some(plan) = again::judged_on_facts(again::plan_of(events, verified), verified) else {
             return Some(Err(
-                "its plan was refused before policy was asked, or cannot be read",
+                "the plan is unreadable or was rejected before policy evaluation",
             ));
         };
         if verified.facts.version != FACTS_VERSION {
-            return Some(Err("its facts are of another version than this build's"));
+            return Some(Err(
+                "the recorded facts have a different version than this build uses",
+            ));
         }
         let (second, started) = (second_verdicts(events), starts(events));
         let mut facts = verified.facts.clone();
@@ -190,7 +192,7 @@ impl Trial<'_> {
             let at = evaluated_at(step, at, started.get(id).copied());
             let Some(step) = self.given_then((execution, id), step.clone(), at, policy) else {
                 return Some(Err(
-                    "too much happened in the hour, day or month of its limits to tell how it stood",
+                    "too much activity in the budget's hour, day or month to reconstruct its usage",
                 ));
             };
             first.time = step.time;
@@ -202,7 +204,7 @@ impl Trial<'_> {
             let recorded = verified.steps.get(&id)?;
             let second = second.get(&id);
             let was = second.map_or(recorded, |second| &second.verdict).clone();
-            // This bundle would have judged the step again before it started.
+            // This bundle would have reevaluated the step before it started.
             let is_other = verified.policy_version != Some(self.hash);
             let is_again = |step: &StepFacts| step.inputs_known && first.dynamic && is_other;
             let step = last.get(&id);
@@ -215,7 +217,8 @@ impl Trial<'_> {
         Some(Ok(steps.collect()))
     }
 
-    /// The facts of a step as the bundle would have been given them. If it did decide, they are on record.
+    /// Returns the facts that the bundle would have received for a step. If the bundle made the original decision,
+    /// these are the recorded facts.
     fn given_then(
         &self,
         id: (ExecutionId, &StepId),
@@ -231,14 +234,14 @@ impl Trial<'_> {
     }
 }
 
-/// Returns the changes, or `None` if every verdict is the same as before.
+/// Returns the changes, or `None` if every verdict is unchanged.
 fn changed(place: Place, mut steps: Steps) -> Option<ChangedVerdict> {
     let was = strictest(steps.values().map(|step| &step.was));
     let now = strictest(steps.values().map(|step| &step.now));
     steps.retain(|_, step| change(step).is_some());
     let changes = steps.values().filter_map(change);
     Some(ChangedVerdict {
-        // A step that may run more freely is not offset by a stricter one.
+        // A looser verdict on one step is not offset by a stricter verdict on another.
         change: changes.min()?,
         execution_id: place.id,
         created_at: place.at,
@@ -248,7 +251,7 @@ fn changed(place: Place, mut steps: Steps) -> Option<ChangedVerdict> {
     })
 }
 
-/// Compares two verdicts. Other reasons or other policies for the same verdict are no change.
+/// Compares two verdicts. Different reasons or policies for the same verdict do not count as a change.
 fn change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
     let of = |order: Ordering| match order {
         Ordering::Less => Some(Change::Looser),
@@ -264,9 +267,9 @@ fn change(ChangedStep { was, now }: &ChangedStep) -> Option<Change> {
         .or_else(|| of(now.tier.cmp(&was.tier)))
 }
 
-/// Returns true if every approval that suffices now would also have sufficed before.
+/// Returns true if every set of votes that satisfies the new rule would also have satisfied the old one.
 fn is_as_strict(now: &ApprovalRule, was: &ApprovalRule) -> bool {
-    // A share of a shorter time has passed sooner.
+    // The same percentage of a shorter expiry elapses sooner.
     let wait = |deputy: &Deputy, rule: &ApprovalRule| {
         let percent = u64::from(deputy.after_percent.unwrap_or(0));
         rule.expires_after_ms.saturating_mul(percent)
