@@ -1,4 +1,4 @@
-//! The facts that a policy reads and that may be unknown. A verdict must not rest on them while they are.
+//! Determines which possibly unknown facts a policy reads. A verdict must not depend on a fact while it is unknown.
 
 use std::collections::BTreeSet;
 
@@ -13,17 +13,17 @@ pub enum InputFact {
     Amount,
     Signals,
     Secrets,
-    /// The time of day. It is another one once the step starts.
+    /// The time of day, which will have changed by the time the step starts.
     Time,
-    /// An input that the bundle names.
+    /// An input declared in the bundle.
     Input(String),
-    /// The number of steps in a limit.
+    /// The number of steps counted in a limit.
     Count(String),
-    /// The sum of their amounts.
+    /// The sum of the amounts counted in a limit.
     Sum(String),
 }
 
-/// Every fact that a policy of the bundle can read.
+/// Returns every fact that a policy of the bundle can read.
 pub fn all(bundle: &Bundle) -> BTreeSet<InputFact> {
     let usual = [
         InputFact::Amount,
@@ -43,8 +43,8 @@ pub(crate) fn of_limit(name: &str) -> [InputFact; 2] {
     ]
 }
 
-/// The facts that a policy reads, of `all` that there are. A policy that uses `context` in any other way
-/// than by member counts as reading everything whose name it mentions.
+/// Returns the subset of `all` that a policy reads. A policy that uses `context` other than by attribute access is
+/// assumed to read every fact whose name it mentions.
 pub fn of(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<InputFact> {
     let Ok(tree) = policy.to_json() else {
         return all.clone();
@@ -70,7 +70,7 @@ pub fn of(policy: &Policy, all: &BTreeSet<InputFact>) -> BTreeSet<InputFact> {
     reads
 }
 
-/// The names from `context` down to an attribute, if `operands` are such a path and the attribute.
+/// Returns the attribute path below `context`, if `operands` is an attribute access on such a path.
 fn accessed(operands: &Value) -> Option<Vec<&str>> {
     let left = operands.get("left")?;
     let mut path = match left.get("Var") {
@@ -80,7 +80,8 @@ fn accessed(operands: &Value) -> Option<Vec<&str>> {
     };
     let attribute = operands.get("attr")?;
     if let Some(names) = attribute.as_array() {
-        // `context has limits.refunds.count`. Of the members that were always there, it reads everything.
+        // The multi-part form, as in `context has limits.refunds.count`. It is analyzed only for `inputs` and
+        // `limits`. For other attributes, the policy counts as using the whole context.
         let names: Vec<&str> = names.iter().filter_map(Value::as_str).collect();
         path.extend(
             names
@@ -94,15 +95,15 @@ fn accessed(operands: &Value) -> Option<Vec<&str>> {
     Some(path)
 }
 
-/// True for a part of the context that only holds others.
+/// Returns whether a context attribute is only a container for other attributes.
 fn is_group(name: &str) -> bool {
     matches!(name, "inputs" | "limits")
 }
 
-/// The facts below a path. A part of the context that is used as a whole is all that it holds.
+/// Returns the facts at or below a path. Using a container as a whole reads all facts in it.
 fn read(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     let is_read = |fact: &&InputFact| match (fact, path) {
-        // The sum of the plan is known once the step's own amount is, or never.
+        // The plan total is either known once the step's own amount is, or never known.
         (InputFact::Amount, ["amount" | "planAmount", ..])
         | (InputFact::Signals, ["inputSignals", ..])
         | (InputFact::Secrets, ["usesSecrets", ..])
@@ -118,17 +119,17 @@ fn read(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     all.iter().filter(is_read).cloned().collect()
 }
 
-/// The facts on which it depends whether there is something at a path.
+/// Returns the facts that determine whether a path exists.
 fn tested(path: &[&str], all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     match path {
         ["inputs" | "limits"] => Vec::new(),
-        // Where there is a limit, there is its count.
+        // A limit is present exactly when its count is.
         ["limits", name] => read(&["limits", name, "count"], all),
         path => read(path, all),
     }
 }
 
-/// The facts that a policy can read which uses the context as a whole.
+/// Returns the facts that a policy may read if it uses the context as a whole.
 fn mentioned(policy: &Value, all: &BTreeSet<InputFact>) -> Vec<InputFact> {
     let text = policy.to_string();
     let mentions = |name: &str| text.contains(&format!("\"{name}\""));
@@ -142,7 +143,7 @@ fn mentioned(policy: &Value, all: &BTreeSet<InputFact>) -> Vec<InputFact> {
 }
 
 impl Engine {
-    /// The facts of a step that may still change before it starts.
+    /// Returns the facts of a step that may still change before it starts.
     pub(crate) fn unknown_yet(&self, step: &StepFacts) -> BTreeSet<InputFact> {
         let mut unknown = BTreeSet::from([InputFact::Time]);
         if step.inputs_known {
@@ -162,8 +163,8 @@ impl Engine {
         unknown
     }
 
-    /// The counts and sums that policies on the step read and that nobody will ever know. It does not run by
-    /// itself then.
+    /// Returns the counts and sums that the step's policies read but that can never be determined. If there are
+    /// any, the step cannot run autonomously.
     pub(crate) fn blind_limits(&self, step: &StepFacts) -> BTreeSet<InputFact> {
         if !step.inputs_known {
             return BTreeSet::new();
@@ -174,7 +175,7 @@ impl Engine {
             .collect()
     }
 
-    /// The counts and sums of limits that cover the step and cannot be told.
+    /// Returns the unknown counts and sums of the limits that cover the step.
     fn untold(&self, step: &StepFacts) -> BTreeSet<InputFact> {
         let facts = self.covering(step).flat_map(|(name, _)| {
             let [count, sum] = of_limit(name);

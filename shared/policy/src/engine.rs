@@ -1,4 +1,4 @@
-//! A bundle that has passed every check and is ready for questions.
+//! The policy engine: a validated bundle that is ready for evaluation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ use crate::{
     verdicts::Verdicts,
 };
 
-/// The publisher of the skills that come with this build.
+/// The publisher of the built-in skills.
 const BUILT_IN: &str = "core";
 
 #[derive(Debug)]
@@ -33,18 +33,18 @@ pub struct Engine {
     pub(crate) autonomous: Slices,
     pub(crate) assisted: Slices,
     pub(crate) policies: BTreeMap<String, LoadedPolicy>,
-    /// The ids of the publishers that the bundle's trust document names.
+    /// The IDs of the publishers in the bundle's trust document.
     pub(crate) publishers: BTreeSet<String>,
-    /// The inputs that policies may see, and the limits.
+    /// The inputs that are visible to policies, and the limits.
     pub(crate) inputs: BTreeMap<String, InputType>,
     pub(crate) limits: BTreeMap<String, Limit>,
     pub(crate) zone: TimeZone,
-    /// True if any policy reads the time.
+    /// Whether any policy reads the time.
     pub(crate) tells_time: bool,
     pub(crate) verdicts: Verdicts,
 }
 
-/// A policy, with the data that is needed besides its condition.
+/// A policy's metadata.
 #[derive(Debug)]
 pub(crate) struct LoadedPolicy {
     pub file: String,
@@ -55,36 +55,36 @@ pub(crate) struct LoadedPolicy {
     pub reads: BTreeSet<InputFact>,
 }
 
-/// The policies' answer for a step, before tier and mode are applied.
+/// The result of the policies for a step, before tier and mode are applied.
 #[derive(Debug)]
 pub(crate) struct Ruling {
     pub verdict: Verdict,
-    /// The policies that decided, and would decide the same whatever the inputs turn out to be.
+    /// The deciding policies whose result does not depend on unknown inputs.
     pub settled: BTreeSet<String>,
-    /// The policies that decided on facts that are not known yet.
+    /// The deciding policies that read facts that are not known yet.
     pub unsettled: BTreeSet<String>,
-    /// The policies by which a person may let the step run. Empty if nobody may.
+    /// The policies that permit the step to run with approval. Empty if it is not permitted.
     pub assisted_by: BTreeSet<String>,
     /// Reasons that do not come from a policy's `@reason`.
     pub reasons: Vec<String>,
 }
 
-/// The answer to one question.
+/// The result of one Cedar authorization request.
 struct Evaluation {
     allowed: bool,
     /// The deciding policies: all that permit, or all that forbid.
     deciding: BTreeSet<String>,
-    /// Policies that could not be evaluated. Cedar skips them, so a faulty `forbid` would permit.
+    /// Policies that failed to evaluate. Cedar skips them, so a failing `forbid` would otherwise fail open.
     faulty: BTreeMap<String, String>,
 }
 
 impl Engine {
-    /// Checks a bundle; every fault is reported at once.
+    /// Validates and loads a bundle. All errors are reported at once.
     pub fn load(bundle: &Bundle) -> Result<Self, Vec<BundleFinding>> {
         load::engine(bundle)
     }
 
-    /// The number of approvers and the eligible approvers, for each policy that states either.
+    /// Returns the quorum and the eligible approvers of each policy that specifies either.
     pub fn approvers(&self) -> impl Iterator<Item = (&str, u32, BTreeSet<Eligible>)> {
         self.policies.iter().filter_map(|(id, policy)| {
             let said = &policy.annotations;
@@ -97,7 +97,8 @@ impl Engine {
         })
     }
 
-    /// The skills and actions that policies name, such as `shop` and `shop/refund`, each with the policy's id.
+    /// Returns the skills and actions that policies reference, such as `shop` and `shop/refund`, each with the
+    /// policy's ID.
     pub fn named_resources(&self) -> impl Iterator<Item = (&str, String)> {
         let resources = self
             .resources()
@@ -105,18 +106,18 @@ impl Engine {
         resources.map(|(id, _, name)| (id, name))
     }
 
-    /// Describes each literal such as `Skill::"shop/refund"`, whose type and name contradict each other.
+    /// Describes each entity literal whose type does not match its name, such as `Skill::"shop/refund"`.
     pub fn misused_resources(&self) -> impl Iterator<Item = String> {
         let misused = self
             .resources()
             .filter(|(_, kind, name)| *kind != kind_of(name));
         misused.map(|(id, kind, name)| {
             let meant = kind_of(&name);
-            format!("policy `{id}` names `{kind}::{name:?}`, which matches nothing: write `{meant}::{name:?}`")
+            format!("policy `{id}` references `{kind}::{name:?}`, which matches nothing: use `{meant}::{name:?}`")
         })
     }
 
-    /// The policy, the entity type and the id of each literal that names a skill or an action.
+    /// Returns the policy ID, entity type and entity ID of each skill or action literal.
     fn resources(&self) -> impl Iterator<Item = (&str, String, String)> {
         self.policies.iter().flat_map(|(id, policy)| {
             let parsed = cedar_policy::Policy::parse(None, &policy.text).ok();
@@ -132,7 +133,7 @@ impl Engine {
         })
     }
 
-    /// Each input that a policy reads, after the id of the policy.
+    /// Returns a (policy ID, input name) pair for each input that a policy reads.
     pub fn read_inputs(&self) -> impl Iterator<Item = (&str, &str)> {
         self.policies.iter().flat_map(|(id, policy)| {
             let is_read =
@@ -144,7 +145,7 @@ impl Engine {
         })
     }
 
-    /// The ids of the policies that are evaluated for a step with this action, sorted.
+    /// Returns the sorted IDs of the policies that are evaluated for a step with this action.
     pub fn considered(&self, skill: &SkillKey, action: &ActionName) -> BTreeSet<&str> {
         [&self.autonomous, &self.assisted]
             .into_iter()
@@ -153,21 +154,21 @@ impl Engine {
             .collect()
     }
 
-    /// True if the bundle trusts the publisher of the step's skill. Skills that come with this
-    /// build need no trust. Their keys are reserved, so no other skill can pass for one.
+    /// Returns whether the bundle trusts the publisher of the step's skill. Built-in skills are always trusted.
+    /// Their keys are reserved, so no other skill can impersonate one.
     pub(crate) fn trusts(&self, step: &StepFacts) -> bool {
         let built_in = step.publisher == BUILT_IN && is_reserved(step.uses.key.as_str());
         built_in || self.publishers.contains(&step.publisher)
     }
 
-    /// True if a policy that is evaluated for the step reads one of the facts.
+    /// Returns whether any policy that is evaluated for the step reads one of `facts`.
     pub(crate) fn reads(&self, step: &StepFacts, facts: &BTreeSet<InputFact>) -> bool {
         let considered = self.considered(&step.uses.key, &step.action).into_iter();
         let mut policies = considered.filter_map(|id| self.policies.get(id));
         policies.any(|policy| !policy.reads.is_disjoint(facts))
     }
 
-    /// True if policies on the step read the time, or if a limit covers it. It is then judged again right
+    /// Returns whether the step's policies read the time or a limit covers it. If so, it is re-evaluated right
     /// before it starts.
     pub(crate) fn is_momentary(&self, step: &StepFacts) -> bool {
         self.covering(step).next().is_some() || self.reads_time(step)
@@ -177,8 +178,8 @@ impl Engine {
         self.tells_time && self.reads(step, &BTreeSet::from([InputFact::Time]))
     }
 
-    /// Decides a step by the policies. `provisional` means that the step will be judged again, because
-    /// some facts are not known yet. These can then make the verdict `assist`, but never `blocked`.
+    /// Evaluates the policies for a step. `provisional` means that the step will be re-evaluated because some facts
+    /// are not known yet. Those facts can make the verdict `assist`, but never `blocked`.
     pub(crate) fn rule(
         &self,
         facts: &Facts,
@@ -245,7 +246,7 @@ impl Engine {
             Verdict::Blocked
         } else if asked == Verdict::Blocked {
             let forbidden = assisted.deciding.iter().any(|id| settled.contains(id));
-            // A permit that holds now, or may hold once the inputs are known.
+            // Check for a permit that applies now, or may apply once the inputs are known.
             let may_be_permitted = || {
                 let permits = &slice(Question::RunAssisted).permits;
                 let now = self.ask(&situation, Question::RunAssisted, context, permits)?;
@@ -259,7 +260,7 @@ impl Engine {
                     "when the inputs are known"
                 };
                 reasons.push(format!(
-                    "what is known so far does not permit it; judged again {when}"
+                    "not permitted based on the facts known so far; it will be evaluated again {when}"
                 ));
                 Verdict::Assist
             } else {
@@ -282,8 +283,8 @@ impl Engine {
         })
     }
 
-    /// A policy for which one of these facts may decide whether a person may let this step run. If they
-    /// cannot be told, that policy is blind, and a person must not take its place.
+    /// Finds a policy that depends on one of `facts` to decide whether the step may run with approval. If those
+    /// facts cannot be determined, that policy cannot be evaluated, and an approver must not override it.
     pub(crate) fn judges_by<'a>(
         &'a self,
         facts: &BTreeSet<InputFact>,
@@ -303,7 +304,7 @@ impl Engine {
             .find(|id| reads(id).is_some_and(|policy| policy.effect == Effect::Forbid));
         let permits = || {
             let mut permits = ruling.assisted_by.iter();
-            // A policy that does not read them permits the step whatever they are.
+            // A policy that does not read the facts permits the step regardless of them.
             let all_read = permits.clone().all(|id| reads(id).is_some());
             all_read.then(|| permits.next()).flatten()
         };
@@ -342,9 +343,8 @@ impl Engine {
         })
     }
 
-    /// The policies in `unsettled` that forbid `runAssisted` with the signals and secrets found so
-    /// far, and also with any more of them. Policies that read anything else in `unknown` are never
-    /// included.
+    /// Returns the policies in `unsettled` that forbid `runAssisted` with the signals and secrets found so far, and
+    /// with any superset of them. Policies that read any other fact in `unknown` are never included.
     fn blocking_whatever_comes(
         &self,
         situation: &Situation,
@@ -388,7 +388,7 @@ impl Engine {
     }
 }
 
-/// The entity type that a resource with this id has.
+/// Returns the entity type for a resource ID.
 fn kind_of(name: &str) -> &'static str {
     if name.contains('/') {
         "SkillAction"
@@ -421,6 +421,6 @@ fn unpermitted(autonomous: bool) -> String {
     if autonomous {
         "a policy permits `runAutonomous`, but none permits `runAssisted`; permit both".to_owned()
     } else {
-        "no policy permits it; what is not permitted is denied".to_owned()
+        "no policy permits it, so it is denied by default".to_owned()
     }
 }

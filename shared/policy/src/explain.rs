@@ -1,4 +1,4 @@
-//! Explains a verdict, from the recorded facts, the recorded verdict and the bundle alone.
+//! Explains a verdict using only the recorded facts, the recorded verdict and the bundle.
 
 use std::collections::BTreeMap;
 
@@ -31,19 +31,19 @@ pub struct Explanation {
 pub struct StepExplanation {
     pub verdict: StepVerdict,
     pub facts: StepFacts,
-    /// The causes of the tier, strongest first.
+    /// The causes of the risk tier, strongest first.
     pub tier: Vec<tier::Cause>,
     pub policies: Vec<PolicyExplanation>,
-    /// The ids of the policies that were evaluated.
+    /// The IDs of the policies that were evaluated.
     pub considered: Vec<String>,
 }
 
-/// A policy that decided.
+/// A deciding policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PolicyExplanation {
     pub id: String,
-    /// Absent if the given bundle has no such policy, because another bundle made the verdict.
+    /// Omitted if the given bundle has no such policy because the verdict came from a different bundle.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub policy: Option<PolicyText>,
 }
@@ -58,7 +58,7 @@ pub struct PolicyText {
     pub text: String,
 }
 
-/// Explains the verdicts on a plan, which are those in `plan.verified`.
+/// Explains the verdicts on a plan, as recorded in `plan.verified`.
 pub fn explain(
     engine: Option<&Engine>,
     facts: &Facts,
@@ -81,7 +81,7 @@ pub fn explain(
     }
 }
 
-/// Explains the verdict on a step, with the facts it was made on. It may be the second verdict.
+/// Explains the verdict on a step, given the facts that it was based on. The verdict may be from a re-evaluation.
 pub fn explain_step(
     engine: Option<&Engine>,
     plan_facts: &Facts,
@@ -103,7 +103,7 @@ pub fn explain_step(
         let said = policy.as_ref().and_then(|policy| policy.annotations.risk);
         causes.extend(said.map(|tier| tier::Cause {
             tier: tier.min(verdict.tier),
-            because: format!("policy `{id}` says so"),
+            because: format!("policy `{id}` sets this risk"),
         }));
     }
     causes.sort_by_key(|cause| std::cmp::Reverse(cause.tier));

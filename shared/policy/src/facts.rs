@@ -1,14 +1,14 @@
 //! The facts of a plan and of a step, version 1.
 //!
-//! Effect, risk, labels and publisher come from the catalogue by pin, never from the plan. If the current
-//! version of the skill declares the action more strictly, that applies too, so that a plan cannot avoid
+//! Effect, risk, labels and publisher come from the pinned skill in the catalog, never from the plan. If the
+//! current version of the skill declares the action more strictly, that applies too, so that a plan cannot evade
 //! policy by selecting an old version.
 //!
-//! Facts that depend on unknown inputs are absent, never assumed. `inputs_known` is false for a
-//! step with any `$from`. Its amount is still stated if both members of the amount are literal in
-//! the plan, and its literal texts are searched. An amount that is absent, negative, fractional,
-//! beyond 2⁵³, or without a three-letter currency is no amount. If the action declares an amount,
-//! its unreadable amount is recorded as a fact of its own, see [`crate::amount`].
+//! Facts that depend on unknown inputs are omitted, never assumed. `inputs_known` is false for a step with any
+//! `$from`. Its amount is still extracted if both amount fields are literals in the plan, and its literal strings
+//! are still scanned. An amount is invalid if it is missing, negative, fractional, above 2⁵³, or lacks a
+//! three-letter currency. If the action declares an amount, an invalid one is recorded as a separate fact, see
+//! [`crate::amount`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ use crate::{
     flow, signals,
 };
 
-/// Labels that ask for caution. An action that has one must not lose it.
+/// Labels that indicate risk. An action that has one must not lose it.
 pub(crate) const CAUTIONS: [&str; 5] = [
     "external",
     "money",
@@ -42,16 +42,16 @@ pub(crate) const CAUTIONS: [&str; 5] = [
     contracts::manifest::OPEN_WORLD,
 ];
 
-/// The longest text that policies see, in bytes. Each verdict repeats it.
+/// Maximum length of a string that is visible to policies, in bytes. Every verdict repeats it.
 const TEXT_BYTES_MAX: usize = 256;
 
-/// The largest whole number that every JSON reader reads as the same number.
+/// The largest integer that all JSON parsers represent exactly.
 const INTEGER_MAX: u64 = 1 << 53;
 
-/// The catalogue does not hold the step's skill with exactly this content.
+/// The catalog does not contain the exact skill that a step is pinned to.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "step `{step}` uses action `{action}` of `{pin}`, which the catalogue does not hold; compile the plan again"
+    "step `{step}` uses action `{action}` of `{pin}`, which is not in the catalog; compile the plan again"
 )]
 pub struct UnknownPin {
     pub step: StepId,
@@ -59,7 +59,7 @@ pub struct UnknownPin {
     pub action: ActionName,
 }
 
-/// The reason why there are no facts about a step.
+/// The reason why the facts of a step cannot be determined.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unresolved {
     #[error("the plan has no step `{0}`")]
@@ -68,7 +68,7 @@ pub enum Unresolved {
     Pin(#[from] UnknownPin),
 }
 
-/// The facts of a plan, before anything has run.
+/// Returns the facts of a plan before any step has run.
 pub fn of_plan(
     rules: Rules,
     intent: &IntentReceived,
@@ -78,7 +78,7 @@ pub fn of_plan(
 ) -> Result<Facts, UnknownPin> {
     let mut steps = BTreeMap::new();
     for step in &plan.steps {
-        // Plain data count as they reach the worker, whatever their members are called.
+        // Unwrap literals, so that policy sees the data as the worker will, regardless of field names.
         let inputs = binding::known_part(Forms::All, &step.with);
         let stated = |pointer: &_| amount::in_plan(pointer, &step.with);
         let facts = step_facts(rules, step, &inputs, workspace, catalogue, stated)?;
@@ -97,8 +97,7 @@ pub fn of_plan(
     })
 }
 
-/// The facts of a step whose inputs are all known: bindings are resolved, and secrets are
-/// references.
+/// Returns the facts of a step whose inputs are all known: bindings are resolved, and secrets are references.
 pub fn of_step(
     rules: Rules,
     plan: &Plan,
@@ -113,7 +112,7 @@ pub fn of_step(
     let stated = |pointer: &_| amount::stated(pointer, inputs);
     let mut facts = step_facts(rules, planned, inputs, workspace, catalogue, stated)?;
     facts.inputs_known = true;
-    // If an output of an earlier step names a secret, this step would be given that secret.
+    // If the output of an earlier step references a secret, this step would receive that secret.
     let (asked, given) = (secrets(&planned.with), secrets(inputs));
     if asked != given {
         facts.uses_secrets = true;
@@ -129,8 +128,7 @@ pub fn of_step(
     Ok(under_rules(facts, rules))
 }
 
-/// Replaces the facts that were drawn from a plan's texts and inputs by those that an earlier
-/// engine recorded.
+/// Replaces the facts derived from a plan's text and inputs with those that an earlier engine recorded.
 #[must_use]
 pub fn as_recorded(facts: Facts, recorded: &Facts) -> Facts {
     let steps = facts.steps.into_iter().map(|(id, step)| {
@@ -224,8 +222,8 @@ fn step_facts(
     })
 }
 
-/// Combines the amounts that two versions of an action read from the same inputs. The larger one counts,
-/// because the unit may have changed. If their currencies differ, the amount is unknown.
+/// Combines the amounts that two versions of an action read from the same inputs. The larger one wins, because the
+/// unit may have changed. If their currencies differ, the amount is unknown.
 fn stricter(current: Stated, pinned: Stated) -> Stated {
     match (&current.amount, &pinned.amount) {
         (Some(new), Some(old)) if new.currency != old.currency => Stated::default(),
@@ -246,7 +244,7 @@ fn under_rules(mut step: StepFacts, rules: Rules) -> StepFacts {
     step
 }
 
-/// Returns whether a field on the way to `pointer` has a sibling whose name differs only in case or separators.
+/// Returns whether a field on the path to `pointer` has a sibling whose name differs only in case or separators.
 /// Many JSON decoders, such as Go's, would use that sibling instead of the value that policy sees.
 fn has_lookalike(inputs: &Value, pointer: &str) -> bool {
     let folded = |name: &str| name.replace(['_', '-'], "").to_lowercase().to_uppercase();
@@ -261,7 +259,8 @@ fn has_lookalike(inputs: &Value, pointer: &str) -> bool {
     })
 }
 
-/// The inputs that the action makes visible. A value that is unknown, too long or of another type is absent.
+/// Returns the inputs that the action exposes to policy. Values that are unknown, too long or of an unsupported
+/// type are omitted.
 fn visible(
     action: &ActionDefinition,
     inputs: &Value,
@@ -285,7 +284,7 @@ fn visible(
         .collect()
 }
 
-/// The secrets that a document names, each with its place.
+/// Returns the secrets that a document references, each with its path.
 fn secrets(document: &Value) -> BTreeSet<(String, String)> {
     let mut found = BTreeSet::new();
     let mut rest = vec![(String::new(), document)];

@@ -1,45 +1,44 @@
-//! Faults of a bundle. All of them are found at once.
+//! Bundle validation errors. All of them are reported at once.
 
 use contracts::bundle::BundleFinding;
 
-/// A fault, with its evidence. The doc comment states the rule that was broken.
+/// A bundle validation error. Each variant's doc comment states the rule that was violated.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
-    /// The schema is Cedar schema syntax and declares everything that it names. `Thresholds` is
-    /// added to it.
-    #[error("the schema does not hold together: {error}")]
+    /// The schema must be valid Cedar schema syntax and declare every name that it uses. `Thresholds` is added to
+    /// it.
+    #[error("invalid schema: {error}")]
     Schema { error: String },
-    /// A custom schema may add to the shipped schema, but it must accept every request that this
-    /// build makes.
+    /// A custom schema may extend the default schema, but it must accept every request that this build makes.
     #[error(
-        "the schema does not take what this build asks: {error}; begin with the shipped schema and only add to it"
+        "the schema does not accept the requests that this release makes: {error}; start from the default \
+         schema and only add to it"
     )]
     SchemaUnsuitable { error: String },
-    /// Policies are Cedar policy syntax.
+    /// Policies must be valid Cedar policy syntax.
     #[error("{at}{error}")]
     Syntax { at: String, error: String },
-    /// A template without links never applies.
+    /// Templates are not allowed, because an unlinked template never applies.
     #[error(
         "{at}`{policy}` has a slot such as `?principal`, which is never filled; write a policy without slots"
     )]
     Template { at: String, policy: String },
-    /// Every policy has an `@id`, by which verdicts name it.
-    #[error("{at}a policy has no `@id`; give it one, such as `@id(\"refunds-need-a-human\")`")]
+    /// Every policy must have an `@id`, which verdicts use to refer to it.
+    #[error("{at}a policy has no `@id`; add one, such as `@id(\"refunds-need-a-human\")`")]
     IdMissing { at: String },
-    #[error("{at}`@id(\"{id}\")` is not 1 to 128 of letters, digits, `.`, `_` and `-`")]
+    #[error("{at}`@id(\"{id}\")` is invalid: use 1 to 128 letters, digits, `.`, `_` and `-`")]
     IdMalformed { at: String, id: String },
-    /// An `@id` names only one policy in all files of a bundle.
-    #[error("{at}`@id(\"{id}\")` is used before, in {file}; give each policy its own")]
+    /// An `@id` must be unique across all files of a bundle.
+    #[error("{at}`@id(\"{id}\")` is already used in {file}; policy IDs must be unique")]
     IdDuplicate {
         at: String,
         id: String,
         file: String,
     },
-    /// Every annotation is known. An unknown one may be a typo that loosens the policy.
-    ///
-    /// Stored refusals hold this text and replay compares it, so newer annotations are not added to it.
+    /// Every annotation must be known. An unknown one may be a typo that loosens the policy.
     #[error(
-        "{at}policy `{policy}`: `@{name}` is not known; use `@id`, `@reason`, `@risk`, `@quorum`, `@approvers`, `@deputies`, `@escalate`, `@expires`, `@editAndApprove` or `@description`"
+        "{at}policy `{policy}`: unknown annotation `@{name}`; use `@id`, `@reason`, `@risk`, `@quorum`, \
+         `@approvers`, `@deputies`, `@escalate`, `@expires`, `@editAndApprove` or `@description`"
     )]
     AnnotationUnknown {
         at: String,
@@ -54,9 +53,9 @@ pub enum Fault {
         value: String,
         expected: &'static str,
     },
-    /// Enough people can vote to reach the quorum.
+    /// There must be enough approvers to reach the quorum.
     #[error(
-        "{at}policy `{policy}`: a quorum of {quorum} cannot be reached by {approvers} named approvers"
+        "{at}policy `{policy}`: a quorum of {quorum} cannot be reached with {approvers} listed approvers"
     )]
     QuorumUnreachable {
         at: String,
@@ -64,78 +63,87 @@ pub enum Fault {
         quorum: u32,
         approvers: usize,
     },
-    /// Deputies stand in for somebody. Without named approvers they could vote at any time.
+    /// Deputies require explicit approvers. Otherwise they could vote at any time.
     #[error(
-        "{at}policy `{policy}`: `@deputies` and `@escalate` add to the approvers of their policy; name those with `@approvers`"
+        "{at}policy `{policy}`: `@deputies` and `@escalate` extend a policy's approvers; list those with \
+         `@approvers`"
     )]
     ApproversMissing { at: String, policy: String },
-    /// Policies type-check against the schema, strictly.
+    /// Policies must pass strict type checking against the schema.
     #[error("{at}{error}")]
     Validation { at: String, error: String },
-    /// A policy does what it seems to do: it can apply, and none of its letters pose as others.
+    /// A policy must not be misleading: it must be able to apply, and must not contain confusable characters.
     #[error("{at}{warning}")]
     Misleading { at: String, warning: String },
-    /// A threshold's name is an identifier, so that `context.thresholds.<name>` reads it.
+    /// A threshold name must be an identifier, so that it can be read as `context.thresholds.<name>`.
     #[error(
-        "`{name}` is not a threshold's name: 1 to 64 of letters, digits and `_`, not beginning with a digit, and no Cedar keyword"
+        "invalid threshold name `{name}`: use 1 to 64 letters, digits and `_`; it must not start with a \
+         digit or be a Cedar keyword"
     )]
     ThresholdName { name: String },
-    /// Numbers in a bundle are within ±2⁵³, so that its hash is the same everywhere.
-    #[error("{value} is beyond 2^53")]
+    /// Numbers in a bundle must be within ±2⁵³, so that its hash is the same everywhere.
+    #[error("{value} is out of range: the limit is ±2^53")]
     ThresholdRange { value: i64 },
-    /// The time zone has a name of the IANA database.
-    #[error("`{name}` is no time zone; use a name such as `Europe/Berlin`")]
+    /// The time zone must be an IANA name.
+    #[error("unknown time zone `{name}`; use a name such as `Europe/Berlin`")]
     TimeZone { name: String },
-    /// An input's name is an identifier, and nothing else that limits count by.
+    /// An input name must be an identifier and must differ from the built-in limit keys.
     #[error(
-        "`{name}` is not an input's name: 1 to 64 of letters, digits and `_`, not beginning with a digit, no Cedar keyword, and not `actor`, `skill` or `currency`"
+        "invalid input name `{name}`: use 1 to 64 letters, digits and `_`; it must not start with a digit \
+         or be a Cedar keyword, `actor`, `skill` or `currency`"
     )]
     InputName { name: String },
-    /// A limit's name is an identifier, so that `context.limits.<name>` reads it.
+    /// A limit name must be an identifier, so that it can be read as `context.limits.<name>`.
     #[error(
-        "`{name}` is not a limit's name: 1 to 64 of letters, digits and `_`, not beginning with a digit, and no Cedar keyword"
+        "invalid limit name `{name}`: use 1 to 64 letters, digits and `_`; it must not start with a digit \
+         or be a Cedar keyword"
     )]
     LimitName { name: String },
-    /// A limit covers something.
+    /// A limit must cover at least one skill or action.
     #[error(
-        "the limit covers nothing; name a skill such as `acme.payments`, or one of its actions"
+        "the limit covers nothing; specify a skill such as `acme.payments`, or one of its actions"
     )]
     LimitOfNothing,
-    #[error("`{of}` is no skill and no action; write `acme.payments` or `acme.payments/refund`")]
+    #[error(
+        "`{of}` is not a valid skill or action; use the form `acme.payments` or `acme.payments/refund`"
+    )]
     LimitOf { of: String },
     #[error(
-        "`{by}` is nothing to count by; use `actor`, `skill`, `currency`, or an input that stands in the bundle's `inputs`"
+        "cannot count by `{by}`; use `actor`, `skill`, `currency`, or an input declared in the bundle's `inputs`"
     )]
     LimitBy { by: String },
-    /// Some policy reads each limit, because a limit forbids nothing by itself.
+    /// Every limit must be read by a policy, because a limit alone forbids nothing.
     #[error(
-        "no policy reads `context.limits.{name}`, so it limits nothing; write a policy that does, or leave it out"
+        "no policy reads `context.limits.{name}`, so the limit has no effect; add a policy that reads it, \
+         or remove the limit"
     )]
     LimitUnread { name: String },
-    #[error("the bundle has {count} policies, more than {max}")]
+    #[error("the bundle has {count} policies; the limit is {max}")]
     TooManyPolicies { count: usize, max: usize },
-    #[error("the policies are {bytes} bytes long together, more than {max}")]
+    #[error("the policies total {bytes} bytes; the limit is {max}")]
     TooLarge { bytes: usize, max: usize },
-    /// A bundle that somebody sends is within bounds.
+    /// A submitted bundle must be within the size limits.
     #[error("there are more than {max} {what}")]
     TooMuch { what: &'static str, max: usize },
-    /// A publisher has an id, and only one entry.
-    #[error("publisher `{id}` stands here twice; put its keys into one entry")]
+    /// A publisher must have an ID and exactly one entry.
+    #[error("publisher `{id}` is listed twice; put its keys in one entry")]
     PublisherDuplicate { id: String },
-    #[error("a publisher needs an id without white space at its ends")]
+    #[error("a publisher needs an ID without leading or trailing whitespace")]
     PublisherMalformed,
-    /// A key belongs to one publisher and is listed once.
-    #[error("this key is also at {other}; a key belongs to one publisher, once")]
+    /// A key must belong to one publisher and be listed once.
+    #[error("this key is also listed at {other}; list each key once, under one publisher")]
     KeyDuplicate { other: String },
     #[error("{error}")]
     KeyMalformed { error: String },
-    #[error("the name of a key is 1 to {max} characters; leave it out where it has none")]
+    #[error("a key name must be 1 to {max} characters; omit it if the key has no name")]
     KeyIdMalformed { max: usize },
-    /// The period in which a key is trusted is not empty.
-    #[error("the key is trusted until before it is trusted from, which is never")]
+    /// A key's validity period must not be empty.
+    #[error("the key's validity period ends before it starts, so the key is never trusted")]
     KeyNeverTrusted,
-    /// A prefix is not empty, because every text begins with an empty prefix.
-    #[error("an empty prefix accepts every provenance; name what the publisher builds from")]
+    /// A prefix must not be empty, because an empty prefix matches every string.
+    #[error(
+        "an empty prefix accepts every provenance; specify the source that the publisher builds from"
+    )]
     ProvenancePrefixEmpty,
 }
 
@@ -176,7 +184,7 @@ impl Fault {
         }
     }
 
-    /// Reports the fault at a JSON pointer into the bundle.
+    /// Converts the error into a finding at a JSON pointer into the bundle.
     pub fn at(&self, path: impl Into<String>) -> BundleFinding {
         BundleFinding {
             path: path.into(),
@@ -186,7 +194,7 @@ impl Fault {
     }
 }
 
-/// The JSON pointer to a policy file.
+/// Returns the JSON pointer to a policy file.
 pub(crate) fn policy_path(file: &str) -> String {
     format!("/policies/{}", file.replace('~', "~0").replace('/', "~1"))
 }

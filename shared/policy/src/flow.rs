@@ -1,9 +1,9 @@
-//! The combined effects of a plan's steps.
+//! The combined effects and data flow of a plan's steps.
 //!
-//! A step reads secrets if its action is labelled `secret` or if its inputs name a secret. Its
-//! output may then contain the secret. It reads personal data if it has the label `personal`. It
-//! sends outside by its effect or the labels `external` and `open-world`, and moves money by its
-//! effect or the label `money`.
+//! A step reads secrets if its action is labeled `secret` or its inputs reference a secret. Its output may then
+//! contain the secret. It reads personal data if it has the label `personal`. It sends data externally if its
+//! effect is external or it has the label `external` or `open-world`. It moves money if it has the money effect or
+//! the label `money`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,9 +36,9 @@ pub fn of(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {
     }
 }
 
-/// The money that all steps of a plan move together, where `id` is as `step` describes it. What undoes
-/// a step moves its money back and does not count, but for its own question. Returns `None` if any amount
-/// is not known, or if they are in several currencies.
+/// Returns the total amount that the plan's steps move, using `step` as the facts for step `id`. A compensation
+/// step moves money back, so it counts only when it is itself being evaluated. Returns `None` if any amount is
+/// unknown or the currencies differ.
 pub fn moved(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amount> {
     let others = match &step.other_payments {
         _ if step.undoes => Tally::default(),
@@ -52,7 +52,7 @@ pub fn moved(plan: &Facts, id: &StepId, step: &StepFacts) -> Option<Amount> {
     }
 }
 
-/// The money that the plan's other steps move, as far as it was known before the first one ran.
+/// Returns the total that the plan's other steps move, as known at planning time.
 pub fn planned_besides(plan: &Facts, id: &StepId) -> Tally {
     let others = plan.steps.iter();
     let others = others.filter(|(other, it)| *other != id && !it.undoes && it.moves_money());
@@ -73,8 +73,8 @@ fn reads_personal_data(step: &StepFacts) -> bool {
     step.labels.contains("personal")
 }
 
-/// The steps whose outputs may contain secrets or personal data, which they read themselves or took
-/// from the outputs of other steps.
+/// Returns the steps whose outputs may contain secrets or personal data, either read directly or taken from other
+/// steps' outputs.
 fn carrying_sensitive_data<'a>(
     plan: &'a Plan,
     facts: &BTreeMap<StepId, StepFacts>,
@@ -108,8 +108,7 @@ fn carrying_sensitive_data<'a>(
 
 enum Source {
     Step(StepId),
-    /// A binding that names no step counts as a binding to every step. The compiler lets no such
-    /// binding through.
+    /// A binding that references no step is treated as referencing every step. The compiler rejects such bindings.
     Unclear,
 }
 

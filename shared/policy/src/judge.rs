@@ -1,10 +1,13 @@
 //! Verdicts on plans and steps.
 //!
-//! Some rules are code and override every policy: tier `high` is never autonomous, tier `blocked`
-//! is blocked, mode `assist` lets nothing run by itself, and a skill runs only while the active
-//! bundle trusts its publisher. Nobody can approve a text that says something no reader sees. If a
-//! policy judges by an amount or a limit that cannot be told, no person may decide in its place. If
-//! the policies, the facts or the plan do not fit together, the answer is no.
+//! Some rules are hard-coded and override every policy:
+//!
+//! * Tier `high` is never autonomous, and tier `blocked` is always blocked.
+//! * In mode `assist`, every step requires approval.
+//! * A skill runs only while the active bundle trusts its publisher.
+//! * Text with hidden content cannot be approved.
+//! * If a policy depends on an amount or limit that cannot be determined, an approver cannot override it.
+//! * If the policies, facts and plan are inconsistent, the step is blocked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +25,7 @@ use crate::{
     flow, limits, tier, told,
 };
 
-/// The verdict on a plan: as strict as its strictest step.
+/// The verdict on a plan, which is that of its strictest step.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlanJudgement {
@@ -32,13 +35,13 @@ pub struct PlanJudgement {
     pub steps: BTreeMap<StepId, StepVerdict>,
 }
 
-/// The first verdict, before anything runs. `engine` is `None` if no policy is active, and then
-/// everything is blocked. A plan without steps is blocked too.
+/// Evaluates a plan before any step runs. `engine` is `None` if no policy is active, in which case everything is
+/// blocked. A plan without steps is also blocked.
 pub fn judge_plan(engine: Option<&Engine>, facts: &Facts, plan: &Plan) -> PlanJudgement {
     judge_rest(engine, facts, plan, BTreeMap::new())
 }
 
-/// Like [`judge_plan`], if `steps` already has the verdicts of [`first`] on some steps.
+/// Like [`judge_plan`], where `steps` already contains the verdicts of [`first`] for some steps.
 pub(crate) fn judge_rest(
     engine: Option<&Engine>,
     facts: &Facts,
@@ -66,8 +69,8 @@ pub(crate) fn judge_rest(
     }
 }
 
-/// The second verdict on a step, after all its inputs have become known. It replaces the
-/// `provisional` verdict, but never unblocks a step.
+/// Re-evaluates a step once all its inputs are known. The result replaces the `provisional` verdict, but never
+/// unblocks a step.
 pub fn judge_step(
     engine: Option<&Engine>,
     plan_facts: &Facts,
@@ -82,18 +85,17 @@ pub fn judge_step(
         );
     };
     if planned.uses != step.uses || planned.action != step.action {
-        let reason = format!("the facts are not those of the plan's step `{step_id}`");
+        let reason = format!("the facts do not match the plan's step `{step_id}`");
         return blocked(step, vec![reason]);
     }
     let mut verdict = judge(engine, plan_facts, step_id, step, false);
-    // The effect belongs to the pin. A catalogue that now states a weaker effect must not lower the
-    // tier.
+    // The effect is fixed by the pin. A catalog that now reports a weaker effect must not lower the tier.
     let floor = tier::of_effect(planned.effect).max(tier::of_declared_risk(planned.declared_risk));
     if verdict.tier < floor {
         return blocked(
             planned,
             vec![
-                "the catalogue says another effect of this pin than when the plan was judged"
+                "the catalog reports a different effect for this pinned skill than when the plan was evaluated"
                     .to_owned(),
             ],
         );
@@ -101,14 +103,14 @@ pub fn judge_step(
     if provisional.verdict == Verdict::Blocked && verdict.verdict != Verdict::Blocked {
         verdict.verdict = Verdict::Blocked;
         verdict.approval = None;
-        verdict
-            .reasons
-            .push("it was blocked before; only a new plan can be judged otherwise".to_owned());
+        verdict.reasons.push(
+            "the step was already blocked; only a new plan can get a different verdict".to_owned(),
+        );
     }
     verdict
 }
 
-/// The verdict on a step all of whose facts are known, whatever was said of it before.
+/// Evaluates a step whose facts are all known, ignoring any earlier verdict.
 pub(crate) fn judge_finally(
     engine: &Engine,
     plan_facts: &Facts,
@@ -123,7 +125,7 @@ pub(crate) fn first(engine: Option<&Engine>, facts: &Facts, planned: &PlanStep) 
         return StepVerdict {
             verdict: Verdict::Blocked,
             tier: RiskTier::Blocked,
-            reasons: vec!["there are no facts of it".to_owned()],
+            reasons: vec!["there are no facts for this step".to_owned()],
             policy_ids: Vec::new(),
             approval: None,
             dynamic: false,
@@ -132,7 +134,7 @@ pub(crate) fn first(engine: Option<&Engine>, facts: &Facts, planned: &PlanStep) 
     if step.uses != planned.uses || step.action != planned.action {
         return blocked(
             step,
-            vec!["its facts are of another action than the plan's".to_owned()],
+            vec!["the step's facts refer to a different action than the plan does".to_owned()],
         );
     }
     let dynamic = !step.inputs_known
@@ -171,14 +173,15 @@ fn judge_anew(
 ) -> StepVerdict {
     if facts.version != FACTS_VERSION {
         let reason = format!(
-            "the facts are of version {}, and this build knows {FACTS_VERSION}",
+            "the facts have version {}, but this release supports version {FACTS_VERSION}",
             facts.version
         );
         return blocked(step, vec![reason]);
     }
     if !engine.trusts(step) {
         let reason = format!(
-            "its publisher `{}` is not trusted by the active bundle; add it to the bundle's trust, or use another skill",
+            "publisher `{}` is not trusted by the active bundle; add it to the bundle's trusted publishers, \
+             or use another skill",
             step.publisher
         );
         return StepVerdict {
@@ -195,7 +198,7 @@ fn judge_anew(
     }
 }
 
-/// The ruling of the policies, made stricter where tier, mode or approval demand it.
+/// Turns the policies' ruling into a verdict, tightening it where the tier, mode or approval rule requires.
 fn conclude(
     engine: &Engine,
     facts: &Facts,
@@ -241,12 +244,10 @@ fn conclude(
     if verdict == Verdict::Autonomous && tier == RiskTier::High {
         verdict = Verdict::Assist;
         let because = causes.iter().filter(|cause| cause.tier == tier);
-        reasons.extend(because.map(|cause| {
-            format!(
-                "high risk never runs without a human's approval: {}",
-                cause.because
-            )
-        }));
+        reasons
+            .extend(because.map(|cause| {
+                format!("high-risk steps always require approval: {}", cause.because)
+            }));
     }
     if verdict == Verdict::Autonomous && facts.mode == Mode::Assist {
         verdict = Verdict::Assist;
@@ -275,8 +276,8 @@ fn conclude(
     }
 }
 
-/// The approval rule. Demands of policies that rest on unknown facts must not block the step: if
-/// they cannot be met together with the rest, only the rest counts until the second verdict.
+/// Returns the approval rule. Requirements of policies that depend on unknown facts must not block the step, so if
+/// they conflict with the others, they are ignored until the step is re-evaluated.
 fn rule(
     engine: &Engine,
     facts: &Facts,
@@ -314,7 +315,7 @@ fn said_by_policies(engine: &Engine, ruling: &Ruling) -> Vec<String> {
     reasons
 }
 
-/// A verdict that blocks without asking any policy.
+/// Returns a blocked verdict that does not come from any policy.
 fn blocked(step: &StepFacts, reasons: Vec<String>) -> StepVerdict {
     StepVerdict {
         verdict: Verdict::Blocked,

@@ -1,22 +1,20 @@
-//! Judges a plan and each of its steps by policy. The crate has the facts that policies see, the
-//! Cedar bundle that decides, the verdicts, and their explanations.
+//! Policy evaluation for a plan and each of its steps. The crate contains the facts that policies see, the Cedar
+//! bundle, the verdicts and their explanations.
 //!
-//! The crate is pure: the same facts and the same bundle give the same bytes on any machine.
-//! Deliberately absent: a clock, the catalogue's fold (in `domain`), and any source of facts
-//! besides those that the event records.
+//! The crate is pure: the same facts and bundle produce the same bytes on any machine. It deliberately has no
+//! clock, no catalog fold (that is in `domain`), and no source of facts other than those recorded in the event.
 //!
-//! * [`facts`], [`amount`], [`signals`]: the facts that policies see, from a plan, its inputs and
-//!   texts
-//! * [`limits`]: counts and sums over time
-//! * [`engine`]: a bundle that is checked and ready for questions
-//! * [`fault`]: the faults of a bundle
-//! * [`bounds`]: the bounds of a bundle that somebody sends
-//! * [`annotations`]: risk, approval and reason, as policies state them
+//! * [`facts`], [`amount`], [`signals`]: the facts that policies see, derived from a plan, its inputs and its text
+//! * [`limits`]: budgets, which are counts and sums over time
+//! * [`engine`]: a validated bundle, ready for evaluation
+//! * [`fault`]: bundle validation errors
+//! * [`bounds`]: size limits for a submitted bundle
+//! * [`annotations`]: the risk, approval and reason annotations of policies
 //! * [`judge`]: verdicts on plans and steps
-//! * [`approval`], [`tier`]: the people who must agree, and the risk of a step
+//! * [`approval`], [`tier`]: a step's required approvers and risk tier
 //! * [`mod@explain`]: the explanation of a verdict
 //! * [`verifier`]: the verifier's decisions, for the service and for replay
-//! * [`shipped`]: the default bundle and the schema
+//! * [`shipped`]: the default bundle and schema
 
 pub mod amount;
 pub mod annotations;
@@ -43,15 +41,15 @@ mod trust;
 mod verdicts;
 pub mod verifier;
 
-/// The version of the engine, recorded in each verdict. It is raised when the same plan, texts and
-/// bundle come out differently.
+/// The engine version, recorded in each verdict. It is incremented when the same plan, text and bundle produce a
+/// different result.
 pub const ENGINE_VERSION: &str = "policy-4+cedar-4.14.1";
 
-/// Earlier engines whose verdicts this engine reproduces if it is given the facts that they
-/// recorded. They drew other facts from the same texts.
+/// Earlier engines whose verdicts this engine reproduces when given their recorded facts. They derived different
+/// facts from the same text.
 const ENGINES_BEFORE: [&str; 2] = ["policy-2+cedar-4.14.1", "policy-3+cedar-4.14.1"];
 
-/// True if this build can reproduce that engine's verdicts from the facts that it recorded.
+/// Returns whether this build can reproduce that engine's verdicts from its recorded facts.
 pub fn judges_as(engine_version: &str) -> bool {
     engine_version == ENGINE_VERSION || ENGINES_BEFORE.contains(&engine_version)
 }

@@ -1,14 +1,14 @@
-//! Limits over time: which steps they cover, and how a step stands in them.
+//! Budgets (a bundle's `limits`): which steps they cover, and a step's usage of them.
 //!
-//! Each limit has a count for each value that it counts by, in each window. A [`Slot`] is one such count,
-//! and a [`domain::budget::Budget`] records how much of it is used.
+//! Each limit has one counter per key value and time window. A [`Slot`] identifies one such counter, and a
+//! [`domain::budget::Budget`] records its usage.
 //!
 //! * [`window`]: hours, days and months in a time zone
-//! * [`past`]: past steps in the limits of another bundle
-//! * [`restarts`]: budgets that a new bundle would restart at zero
-//! * `check`: the faults of what a bundle says of limits, and its part of the schema
-//! * `context`: what Cedar sees of limits
-//! * [`told`]: limits in words
+//! * [`past`]: evaluates past steps against the limits of a different bundle
+//! * [`restarts`]: budgets that a new bundle would reset to zero
+//! * `check`: validates a bundle's limits and generates their part of the schema
+//! * `context`: limits as Cedar sees them
+//! * [`told`]: human-readable descriptions of limits
 
 pub(crate) mod check;
 pub(crate) mod context;
@@ -27,33 +27,33 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use crate::{engine::Engine, request::resource_id};
 
-/// What a limit may count by, apart from inputs.
+/// The built-in keys that a limit can count by, in addition to inputs.
 pub(crate) const ACTOR: &str = "actor";
 pub(crate) const SKILL: &str = "skill";
 pub(crate) const CURRENCY: &str = "currency";
 pub const BUILT_IN_KEYS: [&str; 3] = [ACTOR, SKILL, CURRENCY];
 
-/// One count of a limit, such as that of an actor today.
+/// One counter of a limit, such as one actor's usage today.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Slot {
-    /// The name of the count, which nothing else has in its workspace.
+    /// The counter's ID, which is unique within its workspace.
     pub digest: Digest,
-    /// The name of the count without normalised keys, if it differs. Released versions stored totals under it.
+    /// The counter's ID without key normalization, if it differs. Earlier releases stored totals under this ID.
     pub exact: Option<Digest>,
     /// The name of the limit.
     pub name: String,
-    /// The hour, day or month, as a [`contracts::limit::LimitStanding`] says it.
+    /// The hour, day or month, in the format of [`contracts::limit::LimitStanding`].
     pub window: String,
 }
 
 impl Engine {
-    /// The limits that cover a step, by name.
+    /// Returns the limits that cover a step, ordered by name.
     pub(crate) fn covering<'a>(
         &'a self,
         step: &'a StepFacts,
     ) -> impl Iterator<Item = (&'a String, &'a Limit)> {
         let skill = step.uses.key.as_str();
-        // Most bundles have no limit, and then no name is made.
+        // Most bundles have no limits, so skip building the action name for them.
         let action = (!self.limits.is_empty()).then(|| resource_id(&step.uses.key, &step.action));
         self.limits.iter().filter(move |(_, limit)| {
             let is_action = |action: &String| limit.of.contains(action);
@@ -61,7 +61,8 @@ impl Engine {
         })
     }
 
-    /// The counts in which a step stands, each with its limit. Those whose key is unknown are omitted.
+    /// Returns the counters that a step counts against, each with its limit. Counters whose key is unknown are
+    /// omitted.
     pub(crate) fn slots<'a>(
         &'a self,
         actor: &'a Actor,
@@ -74,13 +75,13 @@ impl Engine {
         })
     }
 
-    /// The local time, if a policy on the step reads it.
+    /// Returns the local time, if any of the step's policies reads it.
     pub(crate) fn time_for(&self, step: &StepFacts, now: Timestamp) -> Option<LocalTime> {
         self.reads_time(step)
             .then(|| window::local_time(&self.zone, now))
     }
 
-    /// The count in which a step stands, or what it counts by and is not known.
+    /// Returns the counter that a step counts against, or the name of the key whose value is unknown.
     fn slot<'a>(
         &self,
         name: &str,
@@ -112,7 +113,7 @@ impl Engine {
         })
     }
 
-    /// The value that a limit counts by.
+    /// Returns the value of a limit key for a step.
     pub(crate) fn value(&self, by: &str, actor: &Actor, step: &StepFacts) -> Option<String> {
         match by {
             ACTOR => Some(actor.id.to_string()),
@@ -126,14 +127,14 @@ impl Engine {
         }
     }
 
-    /// The value of an input that the bundle names, if it has the type that the bundle says.
+    /// Returns the value of an input declared in the bundle, if it has the declared type.
     pub(crate) fn input<'a>(&self, name: &str, step: &'a StepFacts) -> Option<&'a InputValue> {
         let kind = self.inputs.get(name)?;
         step.inputs.get(name).filter(|value| value.kind() == *kind)
     }
 }
 
-/// A key in Unicode form NFKC and lower case, with single spaces between its words and none around them.
+/// Normalizes a key: Unicode NFKC, lowercase, trimmed, and with single spaces between words.
 fn normalised(key: &str) -> String {
     let key = key.nfkc().collect::<String>().to_lowercase();
     key.split_whitespace().collect::<Vec<_>>().join(" ")

@@ -1,4 +1,4 @@
-//! The faults of what a bundle says of inputs, limits and its time zone, and the types that follow from it.
+//! Validates a bundle's inputs, limits and time zone, and generates their Cedar types.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +11,10 @@ use contracts::{
 use super::{BUILT_IN_KEYS, window};
 use crate::{dependence::InputFact, fault::Fault};
 
-/// The most limits in a bundle. Each that covers a step is read and written before the step starts.
+/// Maximum number of limits in a bundle. Each limit that covers a step is read and written before the step starts.
 const LIMITS_MAX: usize = 32;
 
-/// The Cedar types of inputs and limits.
+/// Generates the Cedar types for inputs and limits.
 pub(crate) fn schema(
     inputs: &BTreeMap<String, InputType>,
     limits: &BTreeMap<String, Limit>,
@@ -37,7 +37,7 @@ pub(crate) fn schema(
     schema + "};\n"
 }
 
-/// The faults that are there whatever the policies say.
+/// Returns the errors that do not depend on the policies.
 pub(crate) fn findings(
     bundle: &Bundle,
     is_identifier: impl Fn(&str) -> bool,
@@ -89,7 +89,7 @@ pub(crate) fn findings(
     findings
 }
 
-/// The limits that no policy reads, and that therefore limit nothing.
+/// Returns a finding for each limit that no policy reads, since such a limit has no effect.
 pub(crate) fn unread<'a>(
     limits: impl Iterator<Item = &'a String>,
     reads: impl Iterator<Item = &'a BTreeSet<InputFact>>,

@@ -13,7 +13,7 @@ use crate::{
     request::{Unaskable, amount, pair, record, text},
 };
 
-/// What a bundle may see of a step besides what every bundle sees.
+/// The bundle-specific facts of a step, in addition to those that every bundle sees.
 #[derive(Debug, Default)]
 pub(crate) struct Seen<'a> {
     pub inputs: BTreeMap<&'a str, &'a InputValue>,
@@ -36,7 +36,7 @@ impl Engine {
 }
 
 impl Seen<'_> {
-    /// The members of the context. A bundle that names nothing gets none.
+    /// Returns the context attributes. A bundle that uses no inputs, time or limits gets none.
     pub(crate) fn members(&self) -> Result<Vec<(String, Value)>, Unaskable> {
         let mut members = Vec::new();
         if !self.inputs.is_empty() {

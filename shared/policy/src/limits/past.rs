@@ -1,10 +1,11 @@
-//! Past steps in the limits of a bundle that did not decide on them.
+//! Evaluates past steps against the limits of a bundle that did not decide them.
 //!
-//! A limit depends on everything that counted before, and that depends on the bundle. So the steps are gone
-//! through in the order in which they were judged, and each counts if the bundle would have let it start.
+//! A limit's usage depends on every step that counted earlier, which in turn depends on the bundle. The steps are
+//! therefore processed in their original evaluation order, and each counts if the bundle would have allowed it to
+//! start.
 //!
-//! Only the last verdict on each step is known here, which omits repetitions. A budget that the active
-//! bundle also had therefore keeps its recorded totals, until the new bundle would have counted a step differently.
+//! Only the last verdict on each step is available here, which omits repetitions. A budget that the active bundle
+//! also had therefore keeps its recorded totals until the new bundle would have counted a step differently.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,24 +30,24 @@ use crate::{
     verifier::{forecast::Forecast, ledger::counts_in},
 };
 
-/// A step as the record has it.
+/// A recorded step.
 #[derive(Debug, Clone)]
 pub struct PastStep {
     pub execution: ExecutionId,
     pub id: StepId,
     pub plan: Arc<Facts>,
-    /// The facts of the last verdict, and its time.
+    /// The facts and time of the last verdict.
     pub facts: StepFacts,
     pub at: Timestamp,
     pub was: Verdict,
     pub has_started: bool,
-    /// The budgets that its last verdict reserved a share of.
+    /// The budgets in which its last verdict made a reservation.
     pub counted: BTreeSet<String>,
 }
 
 impl PastStep {
-    /// Who would have let the step start under this verdict. Approvers are assumed to vote as they did, and a step
-    /// that only policy kept from starting would have started.
+    /// Returns who would have authorized the step under this verdict. Approvers are assumed to vote as they did,
+    /// and a step that only policy prevented from starting is assumed to start.
     fn leave(&self, verdict: Verdict) -> Option<Leave> {
         let was_prevented = self.was > Verdict::Autonomous && self.plan.mode != Mode::Observe;
         match verdict {
@@ -57,11 +58,11 @@ impl PastStep {
     }
 }
 
-/// How each step would have stood in the limits that cover it.
+/// Each step's simulated usage of the limits that cover it.
 pub type Standings = BTreeMap<(ExecutionId, StepId), BTreeMap<String, LimitStanding>>;
 
-/// The span of time whose steps say how those between two instants stand in the limits of a bundle. It begins
-/// and ends with a window.
+/// Returns the time range whose steps are needed to compute a bundle's limit usage between `from` and `to`. The
+/// range is aligned to window boundaries.
 pub fn span(bundle: &Bundle, from: Timestamp, to: Timestamp) -> Option<(Timestamp, Timestamp)> {
     let longest = bundle.limits.values().map(|limit| limit.per).max()?;
     let longest = longest.max(Window::Day);
@@ -71,7 +72,7 @@ pub fn span(bundle: &Bundle, from: Timestamp, to: Timestamp) -> Option<(Timestam
     Some((begin(from), begin(next)))
 }
 
-/// Goes through the steps, and returns how each would have stood.
+/// Simulates the steps in order and returns the limit usage for each.
 pub fn standings(engine: &Engine, mut steps: Vec<PastStep>) -> Standings {
     steps.retain(|step| engine.covering(&step.facts).next().is_some());
     steps.sort_by(|a, b| (a.at, a.execution, &a.id).cmp(&(b.at, b.execution, &b.id)));
@@ -118,7 +119,7 @@ pub fn standings(engine: &Engine, mut steps: Vec<PastStep>) -> Standings {
     standings
 }
 
-/// Reorders the steps of each budget among themselves, by the version of the budget that their verdicts cite.
+/// Reorders the steps within each budget by the budget version that their verdicts reference.
 fn order_by_reservation(steps: &mut [PastStep]) {
     let mut budgets: BTreeMap<Digest, Vec<(usize, u64, PastStep)>> = BTreeMap::new();
     for (position, step) in steps.iter().enumerate() {
@@ -129,7 +130,7 @@ fn order_by_reservation(steps: &mut [PastStep]) {
     }
     for mut budget in budgets.into_values() {
         let positions: Vec<usize> = budget.iter().map(|it| it.0).collect();
-        // A step that reserved nothing cites the version of the reservation before it.
+        // A step that reserved nothing references the version of the preceding reservation.
         budget.sort_by_key(|(_, version, step)| (*version, step.counted.is_empty()));
         for (position, (.., step)) in positions.into_iter().zip(budget) {
             if let Some(place) = steps.get_mut(position) {
@@ -140,8 +141,8 @@ fn order_by_reservation(steps: &mut [PastStep]) {
 }
 
 impl Engine {
-    /// The facts of a past step as this bundle would have been given them, or `None` if nobody knows how it
-    /// stands in a limit.
+    /// Returns the facts of a past step as this bundle would have seen them, or `None` if its usage of a limit is
+    /// unknown.
     pub fn given_then(
         &self,
         (execution, id): (ExecutionId, &StepId),
