@@ -1,5 +1,5 @@
-//! The folds of executions in progress. With its fold in memory, an execution need not be read from the start
-//! for each new event.
+//! A cache of the folds of executions in progress, which avoids rereading an execution's history for each new
+//! event.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +9,10 @@ use journal::history::{PAGE_BYTES, PAGE_EVENTS_MAX};
 
 use crate::{database::rows::Requester, effects::Effects};
 
-/// The maximum number of folds that are kept.
+/// The maximum number of cached folds.
 const FOLDS_MAX: usize = 10_000;
 
-/// The maximum number of bytes of payloads that the kept folds hold parts of. The fold that was used last
-/// does not count.
+/// The maximum total size of the payloads that cached folds reference. The most recently used fold is exempt.
 const FOLDED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The result of folding the events of an execution.
@@ -21,7 +20,7 @@ const FOLDED_BYTES_MAX: usize = 64 * 1024 * 1024;
 pub enum Tale {
     /// The state after the events so far. It is never `Corrupt`.
     Sound(Execution),
-    /// The history is broken, and no more events are folded.
+    /// The history is corrupt, and no more events are folded.
     Broken,
 }
 
@@ -29,24 +28,24 @@ pub enum Tale {
 #[derive(Debug)]
 pub struct Fold {
     pub tale: Tale,
-    /// The size of all payloads.
+    /// The total size of all payloads.
     pub bytes: usize,
-    /// The size of the payloads that the fold still holds parts of.
+    /// The size of the payloads that the fold still references.
     pub held: usize,
-    /// The last event's sequence in its stream.
+    /// The last event's sequence number in its stream.
     pub sequence: u64,
-    /// True if the stored row has a block that waits for votes.
+    /// Whether the stored row has a pending approval.
     pub waiting: bool,
     /// The skills stored for the execution's plan.
     pub skills: BTreeSet<SkillKey>,
-    /// The requester, once the events have named one.
+    /// The requester, once known from the events.
     pub requester: Option<Requester>,
     pub effects: Effects,
     pub progress: Progress,
 }
 
-/// Returns how much a fold holds of the payload of an event. The inputs of a proposal do not count, because
-/// the fold drops them when the proposal is answered.
+/// Returns how many bytes of an event's payload a fold retains. The inputs of a proposal do not count, because the
+/// fold drops them once the proposal has a verdict.
 pub fn held(event: &Event, bytes: usize) -> usize {
     if matches!(event, Event::StepProposed(_)) {
         0
@@ -56,8 +55,8 @@ pub fn held(event: &Event, bytes: usize) -> usize {
 }
 
 impl Fold {
-    /// Returns the head of a history that takes more than one page of the log. Shorter histories need no
-    /// stored record, because they are read from the log just as fast.
+    /// Returns the head of the history if it spans more than one page of the log. Shorter histories need no stored
+    /// record, because reading them from the log is just as fast.
     pub fn long(&self) -> Option<&Head> {
         let head = match &self.tale {
             Tale::Sound(state) => state.head()?,
@@ -67,7 +66,7 @@ impl Fold {
         is_long.then_some(head)
     }
 
-    /// The fold of an execution without stored events.
+    /// Returns the fold of an execution that has no stored events.
     pub fn of_nothing() -> Self {
         Self {
             tale: Tale::Sound(Execution::NeverReceived),
@@ -83,7 +82,7 @@ impl Fold {
     }
 }
 
-/// The most recently used folds.
+/// An LRU cache of folds.
 #[derive(Debug, Default)]
 pub struct Folds {
     kept: BTreeMap<AggregateId, (u64, Fold)>,
@@ -104,8 +103,8 @@ impl Folds {
         Some(fold)
     }
 
-    /// Keeps a fold, and drops the least recently used ones. The new fold always stays, however large it is:
-    /// otherwise its whole history would be read again for its next event.
+    /// Caches a fold and evicts the least recently used ones. The new fold is always kept, regardless of size,
+    /// because otherwise its whole history would be reread for its next event.
     pub fn keep(&mut self, aggregate: AggregateId, fold: Fold) {
         let _ = self.take(&aggregate);
         self.uses += 1;

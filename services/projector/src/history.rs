@@ -1,4 +1,4 @@
-//! Checks that a history is unbroken, event by event as it is read.
+//! Checks the integrity of a history, event by event as it is read.
 
 use contracts::{
     record::{Head, Recorded},
@@ -10,7 +10,7 @@ use journal::{
     stored::{Raw, Unreadable},
 };
 
-/// The place where a history breaks, and the reason.
+/// The location and cause of a break in a history.
 #[derive(Debug, Clone)]
 pub struct Break {
     pub version: u64,
@@ -19,7 +19,7 @@ pub struct Break {
     pub cause: String,
 }
 
-/// The codes of incidents. The other services raise the same codes, so that one fault is one incident.
+/// Incident codes. The other services use the same codes, so that one failure produces one incident.
 pub const POISON: &str = "POISON_MESSAGE";
 pub const CORRUPT: &str = "AGGREGATE_CORRUPT";
 pub const FORKED: &str = "LOG_FORKED";
@@ -56,7 +56,7 @@ impl Break {
     }
 }
 
-/// Checks that an event directly follows the one with this head.
+/// Checks that an event directly follows `head`.
 pub fn follows(head: Option<&Head>, recorded: &Recorded) -> Result<(), Fault> {
     let (found, expected) = (recorded.version(), head.map_or(1, |head| head.version + 1));
     if found < expected {
@@ -70,7 +70,7 @@ pub fn follows(head: Option<&Head>, recorded: &Recorded) -> Result<(), Fault> {
     }
 }
 
-/// Returns the events up to the first one that does not follow, and the reason why it does not.
+/// Returns the intact prefix of a history, and the break that ends it, if any.
 pub fn sound(stored: &[Raw]) -> (Vec<Recorded>, Option<Break>) {
     let mut events: Vec<Recorded> = Vec::with_capacity(stored.len());
     for raw in stored {

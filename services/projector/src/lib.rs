@@ -1,22 +1,22 @@
-//! The projector: it turns the log into a read model in SQL, and answers queries from both.
+//! The projector, which builds a SQL read model from the log and serves queries from both.
 //!
-//! Single executions are folded from the log itself. Lists come from SQL and name the position they reflect.
-//! Deliberately absent: any decision, and any state that the log does not have. The database can be deleted
-//! at any time and is built anew.
+//! Individual executions are folded directly from the log. Lists come from SQL and report the log position they
+//! reflect. The projector deliberately makes no decisions and has no state that is not in the log, so the database
+//! can be deleted and rebuilt at any time.
 //!
-//! * [`projection`]: reading the log into the read model, each event once
-//! * [`history`], [`folds`]: checking histories, and folding them to states
-//! * [`effects`]: the outcomes of steps that change something
-//! * [`database`]: the read model in SQLite
-//! * [`excerpt`]: short forms of inputs for lists
-//! * [`reached`]: waiting for a position
-//! * [`archiver`]: sealing and purging events that have left the live window of the log
-//! * [`store`]: how full the broker is
-//! * [`sight`]: the right to see payloads
-//! * [`turns`]: the limits on work done at once
-//! * [`workers`]: whether workers serve a skill now
-//! * [`api`], [`query`], [`log`], [`answer`]: the queries over HTTP
-//! * [`console`]: the files of the browser console
+//! * [`projection`]: applying each event in the log to the read model exactly once
+//! * [`history`], [`folds`]: checking histories and folding them into states
+//! * [`effects`]: the outcomes of steps that have side effects
+//! * [`database`]: the SQLite read model
+//! * [`excerpt`]: truncated inputs for lists
+//! * [`reached`]: waiting for a log position
+//! * [`archiver`]: sealing and purging events that have left the log's live window
+//! * [`store`]: broker storage usage
+//! * [`sight`]: payload visibility
+//! * [`turns`]: concurrency limits
+//! * [`workers`]: whether a worker is connected for a skill
+//! * [`api`], [`query`], [`log`], [`answer`]: HTTP queries
+//! * [`console`]: the web console's files
 //! * [`feed`]: live feeds of executions, workspaces and approvals
 
 use std::sync::Arc;
@@ -75,7 +75,7 @@ pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let encryption = Encryption::of(&config);
     let url = config.database_url.with_context(|| {
         format!(
-            "no database is named: set `{}` to `sqlite://<path>`",
+            "no database is configured: set `{}` to `sqlite://<path>`",
             names::DATABASE_URL
         )
     })?;

@@ -1,4 +1,4 @@
-//! Histories of single executions, from the log itself.
+//! Loads the histories of individual executions directly from the log.
 
 use contracts::{
     ids::ExecutionId,
@@ -18,7 +18,7 @@ use journal::{
 
 use crate::{api::Api, turns::Turn};
 
-/// Everything that happened to an execution, and the position that this reflects.
+/// All events of an execution, and the log position they reflect.
 pub struct History {
     pub events: Vec<Recorded>,
     pub position: Positions,
@@ -26,7 +26,7 @@ pub struct History {
     pub turn: Turn,
 }
 
-/// Loads the history of an execution in the caller's workspace. The id of an execution elsewhere is not
+/// Loads the history of an execution in the caller's workspace. Executions in other workspaces are reported as not
 /// found.
 pub async fn execution(
     api: &Api,
@@ -35,7 +35,7 @@ pub async fn execution(
     at_least: Option<&Positions>,
 ) -> Result<History, Problem> {
     let mut position = wanted(api, at_least).await?;
-    // The leader has every position that a caller can have seen.
+    // The leader has every position that a caller could have seen.
     let read = match at_least {
         None => Read::Nearest,
         Some(_) => Read::Confirmed,
@@ -53,7 +53,7 @@ pub async fn execution(
     })
 }
 
-/// Returns the position that a caller has seen, if the log has reached it.
+/// Returns the position that the caller requires, after checking that the log has reached it.
 pub async fn wanted(api: &Api, at_least: Option<&Positions>) -> Result<Positions, Problem> {
     let Some(wanted) = at_least else {
         return Ok(Positions::beginning());
@@ -63,8 +63,8 @@ pub async fn wanted(api: &Api, at_least: Option<&Positions>) -> Result<Positions
     Ok(wanted.clone())
 }
 
-/// Checks that the log itself has reached a position. It has not if it was restored from a backup since, or
-/// if the position was made up.
+/// Checks that the log itself has reached a position. This fails if the log has since been restored from a backup,
+/// or if the position is fabricated.
 pub async fn is_reached(host: &Host, wanted: &Positions) -> Result<(), Problem> {
     let end = end(host, wanted.iter().map(|it| it.stream)).await?;
     if end.covers(wanted) {
@@ -74,7 +74,7 @@ pub async fn is_reached(host: &Host, wanted: &Positions) -> Result<(), Problem> 
     }
 }
 
-/// Returns the current ends of these streams, as their leaders report them.
+/// Returns the current end positions of these streams, as reported by their leaders.
 pub async fn end(
     host: &Host,
     streams: impl IntoIterator<Item = StreamId>,
@@ -91,7 +91,7 @@ pub async fn end(
     Ok(end)
 }
 
-/// Loads a history, which is never empty. An id counts as unknown only if the leader confirms it.
+/// Loads a history, which is never empty. An ID is reported as unknown only after the leader confirms it.
 pub async fn history(
     host: &Host,
     aggregate: &AggregateId,
@@ -116,7 +116,7 @@ pub async fn history(
 pub fn refusal(error: LoadError) -> Problem {
     match error {
         LoadError::Corrupt { .. } | LoadError::Unreadable { .. } => {
-            tracing::error!(reason = chain(&error), "a history cannot be told");
+            tracing::error!(reason = chain(&error), "cannot load an execution's history");
             Problem::of(Code::ExecutionCorrupt)
         }
         LoadError::Newer { .. } => Problem::new(Code::LogUnavailable, error.to_string()),
@@ -125,6 +125,6 @@ pub fn refusal(error: LoadError) -> Problem {
 }
 
 pub fn unavailable(error: &Unavailable) -> Problem {
-    tracing::warn!(reason = chain(error), "the log cannot be read");
+    tracing::warn!(reason = chain(error), "cannot read the log");
     Problem::of(Code::LogUnavailable)
 }

@@ -1,4 +1,4 @@
-//! The projector as a process.
+//! The projector binary.
 
 use std::process::ExitCode;
 

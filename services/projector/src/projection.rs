@@ -1,7 +1,7 @@
-//! The projection reads the log into the read model: in order, each event once.
+//! The projection, which applies the log to the read model in order, each event exactly once.
 //!
-//! The positions are written together with the rows. The read model is therefore consistent after a crash,
-//! and the next start goes on from its position.
+//! Positions are written in the same transaction as the rows. The read model is therefore consistent after a crash,
+//! and resumes from its position on the next start.
 
 use std::{sync::Arc, time::Duration};
 
@@ -38,52 +38,50 @@ mod ahead;
 mod batch;
 mod incidents;
 
-/// The maximum number of events in a transaction while a feed is read. The queue of each reader holds twice
-/// as many.
+/// The maximum number of events per transaction while any feed is open. Each client's queue holds twice as many.
 const BATCH_WATCHED: usize = 512;
 
-/// The time from the start of a transaction to the next one, while events come one by one. A transaction
-/// costs as much as a dozen events, and writes the rows of an execution once. An event that comes after a
-/// pause does not wait.
+/// The minimum interval between the starts of transactions while events trickle in. A transaction costs as much as
+/// a dozen events, and writes each execution's rows once. An event that arrives after an idle period is not
+/// delayed.
 const TRANSACTION_EVERY: Duration = Duration::from_millis(20);
 
-/// The number of events in a transaction that counts as load. It is more than one execution has in that time.
-/// Delaying the next transaction gains little with fewer events.
+/// The number of events per transaction that counts as load. It is more than one execution produces in that
+/// interval. With fewer events, delaying the next transaction gains little.
 const LOAD_FROM: usize = 16;
 
-/// The longest time between two transactions under load, if nobody waits for them. Lists lag behind by as
+/// The maximum interval between transactions under load, if no request is waiting for them. Lists can lag by this
 /// much.
 const TRANSACTION_EVERY_MAX: Duration = Duration::from_millis(100);
 
-/// The number of events in a transaction that counts as heavy load, and the longest time to the next one then. Each
-/// transaction builds the rows of its executions anew, with all their steps.
+/// The number of events per transaction that counts as heavy load, and the maximum interval between transactions in
+/// that case. Each transaction rebuilds the rows of its executions, including all their steps.
 const HEAVY_LOAD_FROM: usize = 256;
 const TRANSACTION_EVERY_HEAVY: Duration = Duration::from_millis(500);
 
-/// The share of the time that transactions may take under load: one part in this many, within the
-/// limits above.
+/// Under load, transactions may take up to 1/N of the time, within the limits above.
 const TRANSACTIONS_ONE_IN: u32 = 20;
 
-/// The time to wait after a failed transaction. The disk may be full, or a backup may lock the file.
+/// The delay before a failed transaction is retried. The disk may be full, or a backup may have locked the file.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// The time between two counts of waiting executions, while something changes.
+/// The interval between counts of waiting executions, while events are arriving.
 const COUNT_EVERY: Duration = Duration::from_secs(2);
 
-/// The topic of readiness for a read model that is being built.
+/// The readiness topic for a read model that is being built.
 const CATCHING_UP: &str = "catching up";
 
-/// The reason why the projection does not start or cannot go on.
+/// The reason the projection cannot start or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error(
-        "the read model is ahead of the log, which was put back or is another one: delete the \
-         database to have it built anew"
+        "the read model is ahead of the log, which was restored from a backup or replaced: delete the \
+         database to rebuild it"
     )]
     Ahead(#[source] TailError),
     #[error(
-        "the read model was made from another log (`{stored}` is at {sequence} of `{stream}` in \
-         it): use the log's own database, or delete this one to have it built anew"
+        "the read model was built from a different log (it has `{stored}` at sequence {sequence} of \
+         `{stream}`): use this log's own database, or delete this one to rebuild it"
     )]
     OtherLog {
         stream: String,
@@ -98,7 +96,7 @@ pub enum StartError {
     Database(#[from] WriteError),
 }
 
-/// Reads the log, and stores it in the read model.
+/// The task that reads the log and stores it in the read model.
 pub struct Projection {
     ahead: Ahead,
     model: Model,
@@ -113,13 +111,13 @@ struct Model {
     reached: Positions,
     /// The ordinal of the last stored event.
     ordinal: i64,
-    /// The end of the log at the start, until the read model has reached it.
+    /// The end of the log at startup. Cleared once the read model has reached it.
     catching_up: Option<Positions>,
-    /// The epoch of the connection on which the log was last confirmed to be the one that was read.
+    /// The epoch of the connection on which the log was last confirmed to match the read model.
     epoch: u64,
     told: watch::Sender<Positions>,
     feeds: Arc<Feeds>,
-    /// True if something was stored since the waiting executions were last counted.
+    /// Whether anything was stored since the waiting executions were last counted.
     uncounted: bool,
     counted: Instant,
 }
@@ -127,12 +125,12 @@ struct Model {
 /// The outcome of storing a batch.
 enum Stored {
     Yes,
-    /// The service stops. The batch is read again at the next start.
+    /// The service is stopping. The batch is read again on the next start.
     Stopped,
 }
 
 impl Projection {
-    /// Continues where the read model ends. Refuses a read model that was made from another log.
+    /// Resumes from the read model's position. Rejects a read model that was built from a different log.
     pub async fn start(
         host: Arc<Host>,
         mut writer: Writer,
@@ -157,7 +155,7 @@ impl Projection {
             let why = why.between(reached.clone(), end.clone());
             host.health.unready(CATCHING_UP, why);
         }
-        tracing::info!(position = %reached, "the read model goes on");
+        tracing::info!(position = %reached, "resuming the projection");
         host.metrics.reading.reached(&reached);
         let (told, positions) = watch::channel(reached.clone());
         let model = Model {
@@ -185,8 +183,8 @@ impl Projection {
     pub async fn run(mut self) -> anyhow::Result<()> {
         let ended = self.follow().await;
         if let Err(error) = write::close(self.model.writer.connection).await {
-            // Nothing is lost: the next start finds the write-ahead log beside the file.
-            tracing::debug!(reason = chain(&error), "the database was not closed");
+            // Nothing is lost: the next start recovers the write-ahead log next to the file.
+            tracing::debug!(reason = chain(&error), "failed to close the database");
         }
         ended
     }
@@ -246,10 +244,14 @@ impl Projection {
             }
             if let Some(entry) = beyond.and_then(|beyond| beyond.into_iter().next()) {
                 let subject = entry.raw.subject;
-                tracing::error!(subject, "newer event: upgrade; the read model stands still");
-                let why = Why::of("newer event: upgrade").at(entry.position);
+                tracing::error!(
+                    subject,
+                    "an event was written by a newer version: the read model is paused until the projector is upgraded"
+                );
+                let why = Why::of("an event was written by a newer version: upgrade this service")
+                    .at(entry.position);
                 model.host.health.unready("upgrade", why);
-                // Only a newer binary can go on. Everything read so far is still served.
+                // Only a newer binary can continue. Everything read so far is still served.
                 shutdown.cancelled().await;
                 return Ok(());
             }
@@ -258,8 +260,9 @@ impl Projection {
 }
 
 impl Model {
-    /// Checks after a reconnection that the log still holds the events that were read. A broker may come back
-    /// without its last events, or with others. New events under the same numbers would then never be read.
+    /// Checks after a reconnection that the log still contains the events that were read. A broker may restart
+    /// without its latest events, or with different ones. New events with the same sequence numbers would then
+    /// never be read.
     async fn confirm(&mut self) -> anyhow::Result<Stored> {
         loop {
             let epoch = self.host.journal.epoch();
@@ -270,13 +273,16 @@ impl Model {
                 Ok(()) => self.epoch = epoch,
                 Err(StartError::Log(error)) => {
                     let reason = chain(&error);
-                    tracing::warn!(reason, "the log is not confirmed yet");
+                    tracing::warn!(
+                        reason,
+                        "cannot verify the log after reconnecting, will retry"
+                    );
                     tokio::select! {
                         () = tokio::time::sleep(RETRY_AFTER) => {}
                         () = self.host.shutdown.cancelled() => return Ok(Stored::Stopped),
                     }
                 }
-                Err(error) => return Err(error).context("the projection cannot go on"),
+                Err(error) => return Err(error).context("the projection cannot continue"),
             }
         }
     }
@@ -298,7 +304,7 @@ impl Model {
         Ok(())
     }
 
-    /// Stores a batch, however long that takes, and notifies everyone who waits for it.
+    /// Stores a batch, retrying for as long as necessary, and notifies all waiters.
     async fn store(&mut self, entries: Vec<Entry>) -> anyhow::Result<Stored> {
         let before = self.reached.clone();
         let standings = loop {
@@ -311,12 +317,12 @@ impl Model {
             match error {
                 WriteError::Sql(_) => {}
                 WriteError::Json(_) | WriteError::OtherWriter { .. } | WriteError::OtherLog(_) => {
-                    return Err(error).context("the projection cannot go on");
+                    return Err(error).context("the projection cannot continue");
                 }
             }
             let reason = chain(&error);
-            tracing::warn!(reason, "a batch will be stored again");
-            let why = Why::of("the database takes nothing now: see the log of the process");
+            tracing::warn!(reason, "failed to store a batch, will retry");
+            let why = Why::of("database writes are failing: see the process logs");
             self.host.health.unready("projection", why);
             tokio::select! {
                 () = tokio::time::sleep(RETRY_AFTER) => {}
@@ -325,7 +331,7 @@ impl Model {
             if let Err(error) = self.writer.reopen().await {
                 tracing::warn!(
                     reason = chain(&error),
-                    "the database cannot be opened again yet"
+                    "failed to reopen the database, will retry"
                 );
             }
         };
@@ -369,7 +375,7 @@ impl Model {
         }
     }
 
-    /// Counts what executions wait for, a moment after a change and not more often.
+    /// Updates the metrics for waiting executions after a change, at most once per `COUNT_EVERY`.
     async fn count_waiting(&mut self) {
         if !self.uncounted || self.counted.elapsed() < COUNT_EVERY {
             return;
@@ -377,7 +383,7 @@ impl Model {
         match waiting(&mut self.writer.connection).await {
             Ok(waiting) => self.host.metrics.reading.waiting(waiting),
             Err(error) => {
-                tracing::debug!(reason = chain(&error), "what is waited for is not counted");
+                tracing::debug!(reason = chain(&error), "failed to count waiting executions");
             }
         }
         self.uncounted = false;
@@ -385,7 +391,7 @@ impl Model {
     }
 }
 
-/// Returns the current end of each stream with unread events, or `None` if everything was read.
+/// Returns the current end of each stream that has unread events, or `None` if everything has been read.
 async fn unread(host: &Host, reached: &Positions) -> Result<Option<Positions>, StartError> {
     let mut unread = Positions::beginning();
     for stream in host.journal.streams() {
@@ -398,7 +404,7 @@ async fn unread(host: &Host, reached: &Positions) -> Result<Option<Positions>, S
     Ok((unread != Positions::beginning()).then_some(unread))
 }
 
-/// Returns true if only a newer binary understands the event or the rules that decided it.
+/// Returns whether the event or its rules version requires a newer binary.
 fn is_newer(entry: &Entry) -> bool {
     match &entry.recorded {
         Ok(recorded) => recorded.event.rules() > contracts::events::RULES,
@@ -406,8 +412,8 @@ fn is_newer(entry: &Entry) -> bool {
     }
 }
 
-/// Checks that the log and the read model have the same event at a position. Another log may hold other
-/// events under the same numbers.
+/// Checks that the log and the read model have the same event at a position. A different log may have other events
+/// with the same sequence numbers.
 async fn is_of_this_log(
     host: &Host,
     writer: &mut SqliteConnection,
@@ -421,7 +427,7 @@ async fn is_of_this_log(
         .journal
         .read(stream, sequence.saturating_sub(1), 1)
         .await?;
-    // An event that has left the live window can no longer be compared.
+    // An event that has left the live window cannot be compared.
     let Some(entry) = read.into_iter().find(|entry| entry.position == position) else {
         return Ok(());
     };
@@ -436,7 +442,7 @@ async fn is_of_this_log(
     }
 }
 
-/// Stores the built-in skills. No event mentions them, but they are listed beside the installed ones.
+/// Stores the built-in skills. They have no events, but are listed alongside installed skills.
 async fn builtin_skills(writer: &mut SqliteConnection) -> Result<(), WriteError> {
     let global = contracts::ids::WorkspaceId::global();
     let catalogue = Catalogue::empty();

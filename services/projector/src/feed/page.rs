@@ -1,4 +1,4 @@
-//! A page of stored events, kept until its reader has received it.
+//! A page of stored events, held until the client has received it.
 
 use std::{
     collections::VecDeque,
@@ -10,13 +10,13 @@ use tokio::{task::AbortHandle, time::sleep};
 
 use super::{places::Turn, watch::FellBehind};
 
-/// The time limit for a reader to take a page, however much of it was taken. A connection that reads nothing
-/// may stay open for as long. An active reader takes a page in milliseconds. Without the limit, an inactive
-/// one would keep both memory and a turn that others wait for.
+/// The time limit for a client to consume a whole page. A connection that reads nothing can stay open for this
+/// long, while an active client consumes a page in milliseconds. Without the limit, a stalled client would hold
+/// both memory and a turn that others are waiting for.
 const TOLD_WITHIN: Duration = Duration::from_secs(30);
 
-/// The events that were read but not sent yet, and the turn in which they were read. Both are held together,
-/// so that there are never more pages than turns.
+/// Events that have been read but not sent yet, and the turn under which they were read. They are held together, so
+/// that there are never more pages than turns.
 pub struct Page<T> {
     held: Arc<Mutex<Held<T>>>,
     patience: Option<AbortHandle>,
@@ -50,7 +50,8 @@ impl<T: Send + 'static> Page<T> {
             turn: Some(turn),
             fell_behind: false,
         }));
-        // While the connection is full, nobody asks for the next event. Only a timer can notice that.
+        // While the connection's send buffer is full, nothing polls for the next event, so only a timer can detect
+        // the stall.
         let page = Arc::downgrade(&held);
         let patience = tokio::spawn(async move {
             sleep(TOLD_WITHIN).await;
@@ -68,8 +69,7 @@ impl<T: Send + 'static> Page<T> {
         lock(&self.held).untold.is_empty()
     }
 
-    /// Returns the next event. `None` means that the last event was taken too. The turn is then free for
-    /// others.
+    /// Returns the next event, or `None` once the page is exhausted, which releases the turn.
     pub fn pop(&mut self) -> Result<Option<T>, FellBehind> {
         let next = {
             let mut held = lock(&self.held);
@@ -108,6 +108,6 @@ impl<T> Drop for Page<T> {
 }
 
 fn lock<T>(held: &Mutex<Held<T>>) -> MutexGuard<'_, Held<T>> {
-    // A panic cannot leave a page half-changed.
+    // A panic cannot leave a page in an inconsistent state.
     held.lock().unwrap_or_else(PoisonError::into_inner)
 }

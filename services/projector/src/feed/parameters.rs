@@ -1,4 +1,4 @@
-//! The request for a feed: its parameters, and the `Last-Event-ID` where a reader resumes.
+//! Parsing of a feed request: its parameters, and the `Last-Event-ID` from which a client resumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,20 +31,20 @@ use crate::database::{read::events::Wanted, rows::Standing};
 
 const LAST_EVENT_ID: &str = "Last-Event-ID";
 
-/// The maximum number of characters of a parameter: enough to list the names of all events.
+/// The maximum length of a parameter, which is enough to list all event names.
 const CHARS_MAX: usize = 4096;
 
-/// The parameters of a feed as they were sent.
+/// The unparsed parameters of a feed request.
 pub struct FeedParameters {
     given: BTreeMap<String, Vec<String>>,
     findings: Vec<Finding>,
 }
 
 impl FeedParameters {
-    /// Reads the query string, which may contain only parameters of this feed.
+    /// Parses the query string, which may contain only this feed's parameters.
     pub fn of(feed: &Feed, uri: &Uri) -> Result<Self, Problem> {
         let Query(pairs) = Query::<Vec<(String, String)>>::try_from_uri(uri)
-            .map_err(|_| Problem::new(Code::InvalidInput, "the query string cannot be read"))?;
+            .map_err(|_| Problem::new(Code::InvalidInput, "invalid query string"))?;
         let mut asked = Self {
             given: BTreeMap::new(),
             findings: Vec::new(),
@@ -55,7 +55,7 @@ impl FeedParameters {
                 .iter()
                 .any(|it| it.place == Place::Query && it.name == name);
             if !known {
-                asked.wrong(&name, UNKNOWN_MEMBER, "there is no such parameter");
+                asked.wrong(&name, UNKNOWN_MEMBER, "unknown parameter");
             } else if text.len() > CHARS_MAX {
                 let message = format!("use at most {CHARS_MAX} characters");
                 asked.wrong(&name, INVALID_VALUE, &message);
@@ -71,7 +71,7 @@ impl FeedParameters {
         self.findings.push(finding(path, code, message.to_owned()));
     }
 
-    /// Returns every value of a parameter that may be repeated, or may hold several values with commas.
+    /// Returns all values of a parameter that may be repeated or contain comma-separated values.
     fn several(&mut self, name: &str) -> Vec<String> {
         let given = self.given.remove(name).unwrap_or_default();
         given
@@ -84,23 +84,27 @@ impl FeedParameters {
     fn one(&mut self, name: &str) -> Option<String> {
         let mut given = self.given.remove(name)?;
         if given.len() > 1 {
-            self.wrong(name, DUPLICATE_MEMBER, "this stands twice");
+            self.wrong(
+                name,
+                DUPLICATE_MEMBER,
+                "duplicate parameter; specify it only once",
+            );
         }
         given.pop()
     }
 
-    /// Returns the position where the reader resumes, or `None` if it has none.
+    /// Returns the position from which the client resumes, if any.
     pub fn after(&mut self, headers: &HeaderMap) -> Option<Positions> {
         let asked = self.one("after");
         let header = LAST_EVENT_ID.to_ascii_lowercase();
         if headers.contains_key(&header) {
             let id = single(headers, &header).and_then(|value| value.to_str().ok());
             match id.map(str::trim) {
-                // A reader that has not received an event yet sends an empty id.
+                // A client that has not received an event yet sends an empty ID.
                 Some("") => {}
                 Some(id) => return self.position(LAST_EVENT_ID, id),
                 None => {
-                    self.wrong(LAST_EVENT_ID, INVALID_VALUE, "send it once");
+                    self.wrong(LAST_EVENT_ID, INVALID_VALUE, "send this header only once");
                     return None;
                 }
             }
@@ -114,7 +118,7 @@ impl FeedParameters {
             .ok()
     }
 
-    /// Returns how many events earlier the feed begins.
+    /// Returns the number of events by which to rewind the start of the feed.
     pub fn back(&mut self) -> Option<u32> {
         let text = self.one("back")?;
         let number = text.parse();
@@ -133,7 +137,7 @@ impl FeedParameters {
         })
     }
 
-    /// Builds the filter for events of the workspace.
+    /// Builds the filter for the workspace feed.
     pub fn filter(&mut self, principal: &Principal) -> Filter {
         let named = self.several("type");
         let mut events = BTreeSet::new();
@@ -141,7 +145,7 @@ impl FeedParameters {
             let found = matching(name);
             if found.is_empty() {
                 let shown: String = name.chars().take(100).collect();
-                let message = format!("there is no event `{shown}`");
+                let message = format!("unknown event `{shown}`");
                 self.wrong("type", INVALID_VALUE, &message);
             }
             events.extend(found);
@@ -157,7 +161,7 @@ impl FeedParameters {
                 statuses.insert(status);
             } else {
                 let shown: String = word.chars().take(100).collect();
-                let message = format!("no execution stands so: `{shown}`");
+                let message = format!("unknown execution status `{shown}`");
                 self.wrong("status", INVALID_VALUE, &message);
             }
         }
@@ -179,7 +183,7 @@ impl FeedParameters {
         }
     }
 
-    /// Returns an error that lists everything wrong with the request.
+    /// Returns an error that lists all problems with the request, if there are any.
     pub fn end(self) -> Result<(), Problem> {
         if self.findings.is_empty() {
             Ok(())
@@ -204,7 +208,7 @@ fn matching(name: &str) -> Vec<EventName> {
     }
 }
 
-/// Returns true if the caller may also list what the event is about.
+/// Returns whether the caller has the grant to read the event's kind of aggregate.
 fn may_read(principal: &Principal, event: EventName) -> bool {
     let grant = match event.aggregate() {
         AggregateKind::Skill => Grant::SkillRead,
@@ -218,7 +222,7 @@ fn may_read(principal: &Principal, event: EventName) -> bool {
     grant.is_held_by(&principal.actor)
 }
 
-/// The events that open a block, vote on it, or end the wait for votes.
+/// The events that open an approval request, vote on it, or close it.
 pub const OF_APPROVALS: [EventName; 6] = [
     EventName::StepBlocked,
     EventName::ExecutionApproved,
@@ -247,8 +251,8 @@ pub fn of_approvals(principal: &Principal) -> Filter {
     }
 }
 
-/// Returns true if an event may change what `voter` may vote on. Nobody votes on a request of their own.
-/// Votes and ends are reported for every block, even if `voter` may not vote on it.
+/// Returns whether an event may change what `voter` can vote on. The voter's own requests are excluded. Votes and
+/// closing events are reported for every other approval request, even if `voter` is not eligible to vote on it.
 pub(super) fn concerns(voter: &Actor, recorded: &Recorded, standing: Option<&Standing>) -> bool {
     let Some(requester) = standing.and_then(|it| it.requester.as_ref()) else {
         return false;

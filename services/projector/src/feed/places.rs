@@ -1,5 +1,5 @@
-//! The limits on feeds. Each feed holds a connection for as long as an execution takes. Feeds that read
-//! stored events have lower limits, because that costs more than receiving new ones.
+//! Concurrency limits for feeds. Each feed holds a connection for as long as an execution runs. Feeds that are
+//! reading stored events have lower limits, because that costs more than receiving new events.
 
 use std::{
     collections::BTreeMap,
@@ -18,33 +18,32 @@ use tokio::{
     time::timeout,
 };
 
-/// The maximum number of readers of all feeds together.
+/// The maximum number of open feeds across all callers.
 const READERS_MAX: usize = 512;
 
-/// The maximum number of readers of one principal: enough for many open windows, and few enough to leave room
-/// for others.
+/// The maximum number of open feeds per principal. It allows many browser windows while leaving capacity for
+/// others.
 const READERS_OF_ONE_MAX: usize = 64;
 
-/// The maximum number of pages of stored events that are read or sent at once, for all feeds together. Each
-/// page waits for one of a few connections to the read model, or asks the broker, and is then held until its
-/// reader has taken it.
+/// The maximum number of pages of stored events being read or sent at once, across all feeds. Each page waits for
+/// one of the few read model connections or queries the broker, and is then held until the client has consumed it.
 ///
-/// A turn is for one page and not for a whole history, so a reader with much to read waits between its pages
-/// like all others. It lasts until the page is sent and not only until it is read, because otherwise every
-/// feed could hold a page. A reader that does not read keeps its turn for the time limit of [`super::page`]
-/// at most. Live events need no turn.
+/// A turn is a permit for one page, not a whole history, so a client with a large backlog queues between pages like
+/// everyone else. The turn is held until the page has been sent, because otherwise every feed could hold a page in
+/// memory. A stalled client keeps its turn for at most the time limit in [`super::page`]. Live events do not need a
+/// turn.
 const CATCHING_UP_MAX: usize = 64;
 
-/// The maximum number of pages of one workspace. All its principals together leave more than half to other
-/// workspaces, however slowly they read.
+/// The maximum number of pages per workspace. However slowly its principals read, more than half of the capacity
+/// remains for other workspaces.
 const CATCHING_UP_OF_WORKSPACE_MAX: usize = 24;
 
-/// The maximum number of pages of one principal. It can read several feeds at once, but cannot keep the rest
-/// of its workspace out.
+/// The maximum number of pages per principal. A principal can read several feeds at once, but cannot starve the
+/// rest of its workspace.
 const CATCHING_UP_OF_ONE_MAX: usize = 16;
 
-/// The time a new reader waits for others to catch up. After a restart all readers come at once, and most
-/// have little to read.
+/// The time a new client waits for a turn. After a restart, all clients reconnect at once, and most have little to
+/// catch up on.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 type Key = (WorkspaceId, PrincipalId);
@@ -57,7 +56,7 @@ pub struct Places {
 #[derive(Default)]
 struct Taken {
     of_one: BTreeMap<Key, Own>,
-    /// The turns of each workspace with readers.
+    /// The turn semaphore of each workspace that has open feeds.
     of_workspaces: BTreeMap<WorkspaceId, Weak<Semaphore>>,
 }
 
@@ -84,7 +83,7 @@ impl Default for Own {
     }
 }
 
-/// The place of one reader, which is free again when this value is dropped.
+/// One client's feed slot, which is released when this value is dropped.
 pub struct Place {
     places: Arc<Places>,
     key: Key,
@@ -93,7 +92,7 @@ pub struct Place {
     _counted: InFlight,
 }
 
-/// Held while a page of stored events is read and sent.
+/// A permit that is held while a page of stored events is read and sent.
 pub struct Turn {
     _principal: OwnedSemaphorePermit,
     _workspace: OwnedSemaphorePermit,
@@ -112,11 +111,11 @@ impl Places {
         let readers = taken.of_one.values().map(|own| own.readers);
         let readers = readers.sum::<usize>();
         if readers >= READERS_MAX {
-            return Err(full(READERS_MAX, "of all callers"));
+            return Err(full(READERS_MAX, "across all callers"));
         }
         let own = taken.of_one.entry(key.clone()).or_default();
         if own.readers >= READERS_OF_ONE_MAX {
-            return Err(full(READERS_OF_ONE_MAX, "of one principal"));
+            return Err(full(READERS_OF_ONE_MAX, "per principal"));
         }
         own.readers += 1;
         let of_one = Arc::clone(&own.catching_up);
@@ -130,7 +129,7 @@ impl Places {
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {
-        // A panic cannot leave the counters half-changed.
+        // A panic cannot leave the counters in an inconsistent state.
         self.taken.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -150,15 +149,15 @@ impl Taken {
 }
 
 impl Place {
-    /// Takes the turn for the first page. Waits only a moment for others, and then fails.
+    /// Acquires the turn for the first page. Fails if none becomes available after a short wait.
     pub async fn first_turn(&self) -> Result<Turn, Problem> {
         let of_one = permit(&self.of_one).await;
-        let of_one = of_one.ok_or_else(|| behind(CATCHING_UP_OF_ONE_MAX, "of one principal"))?;
+        let of_one = of_one.ok_or_else(|| behind(CATCHING_UP_OF_ONE_MAX, "per principal"))?;
         let of_workspace = permit(&self.of_workspace).await;
         let of_workspace =
-            of_workspace.ok_or_else(|| behind(CATCHING_UP_OF_WORKSPACE_MAX, "of one workspace"))?;
+            of_workspace.ok_or_else(|| behind(CATCHING_UP_OF_WORKSPACE_MAX, "per workspace"))?;
         let of_all = permit(&self.places.catching_up).await;
-        let of_all = of_all.ok_or_else(|| behind(CATCHING_UP_MAX, "of all callers"))?;
+        let of_all = of_all.ok_or_else(|| behind(CATCHING_UP_MAX, "across all callers"))?;
         Ok(Turn {
             _principal: of_one,
             _workspace: of_workspace,
@@ -166,8 +165,7 @@ impl Place {
         })
     }
 
-    /// Takes the turn for a later page. Waits in line for as long as it takes. Returns `None` if no more
-    /// turns are given.
+    /// Acquires the turn for a later page, waiting indefinitely. Returns `None` if the semaphores are closed.
     pub async fn next_turn(&self) -> Option<Turn> {
         let turn = async |of: &Arc<Semaphore>| Arc::clone(of).acquire_owned().await.ok();
         Some(Turn {
@@ -196,14 +194,15 @@ impl Drop for Place {
 }
 
 fn full(limit: usize, whose: &str) -> Problem {
-    let detail = format!("the limit is {limit} feeds at once, {whose}: close one, or try later");
+    let detail =
+        format!("too many open feeds (the limit is {limit} {whose}): close one or try again later");
     Problem::new(Code::RateLimited, detail)
 }
 
 fn behind(limit: usize, whose: &str) -> Problem {
     let detail = format!(
-        "the limit is {limit} feeds at once that read what was, {whose}: read them to their ends, \
-         or wait as long as `Retry-After` says"
+        "too many feeds are reading past events (the limit is {limit} {whose}): let them catch up, or retry \
+         after the delay in `Retry-After`"
     );
     Problem::new(Code::RateLimited, detail)
 }

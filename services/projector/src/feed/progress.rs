@@ -1,5 +1,5 @@
-//! Forwards the progress reports of workers to the feeds of their executions. Reports are not stored, and a
-//! slow reader misses some.
+//! Forwards progress reports from workers to the feeds of their executions. Reports are not stored, and a slow
+//! client may miss some.
 
 use std::{
     collections::VecDeque,
@@ -19,8 +19,8 @@ use tokio::sync::broadcast::{
     error::{RecvError, TryRecvError},
 };
 
-/// The number of reports that are kept. A step can start before its caller has opened the feed, so a new
-/// reader first receives the recent reports of its execution.
+/// The number of recent reports to keep. A step can start before its caller has opened the feed, so a new client
+/// first receives its execution's recent reports.
 const RECENT_MAX: usize = 1024;
 
 struct Report {
@@ -34,7 +34,7 @@ pub struct ProgressReports {
     live: broadcast::Sender<Arc<Report>>,
 }
 
-/// The progress reports of one execution, for one reader.
+/// One client's subscription to the progress reports of an execution.
 pub struct ProgressWatch {
     execution: AggregateId,
     recent: VecDeque<Arc<Report>>,
@@ -53,7 +53,7 @@ impl Default for ProgressReports {
 impl ProgressReports {
     /// Receives reports until the service stops.
     pub async fn receive(&self, host: &Host) {
-        // Every replica has its own queue, because any of them may hold the feed.
+        // Each replica uses its own queue group, because any of them may be serving the feed.
         let queue = format!("progress-{}", host.incarnation);
         let subject = format!("{PROGRESS_ROOT}.>");
         let mut reports = match host.journal.serve(&subject, &queue).await {
@@ -81,13 +81,13 @@ impl ProgressReports {
     }
 
     fn add(&self, report: Arc<Report>) {
-        // INVARIANT: the lock is held while sending, so that a new reader gets each report exactly once.
+        // INVARIANT: the lock is held while sending, so that a new subscriber receives each report exactly once.
         let mut recent = self.recent();
         if recent.len() >= RECENT_MAX {
             recent.pop_front();
         }
         recent.push_back(Arc::clone(&report));
-        // Sending fails only if there is no reader.
+        // Sending fails only if there are no subscribers.
         let _ = self.live.send(report);
     }
 
@@ -98,7 +98,7 @@ impl ProgressReports {
 }
 
 impl Report {
-    /// The workspace comes from the subject, which the broker's permissions control.
+    /// Parses a report. The workspace is taken from the subject, which is protected by broker permissions.
     fn parse(subject: &str, payload: &[u8]) -> Option<Self> {
         if payload.len() > PROGRESS_BYTES_MAX {
             return None;
@@ -117,7 +117,7 @@ impl Report {
 }
 
 impl ProgressWatch {
-    /// Returns a report that has arrived already.
+    /// Returns a report that has already arrived, without waiting.
     pub fn ready(&mut self) -> Option<Message> {
         if let Some(report) = self.recent.pop_front() {
             return Some(report.message());
@@ -131,7 +131,7 @@ impl ProgressWatch {
         }
     }
 
-    /// Waits for the next report. Never returns without a watch. Safe to cancel.
+    /// Waits for the next report. Never returns if `watch` is `None`. Cancel-safe.
     pub async fn next(watch: Option<&mut Self>) -> Message {
         let Some(watch) = watch else {
             return pending().await;

@@ -1,8 +1,8 @@
-//! The queues that bring newly stored events to readers. The queue of each reader is bounded in events and
-//! bytes, and all queues together are bounded too.
+//! The queues that deliver newly stored events to clients. Each queue is bounded by event count and size, and the
+//! total size of all queues is also bounded.
 //!
-//! A reader that has fallen behind is disconnected at once, and its queue is dropped. Its unread events are
-//! in the read model, and it comes back with the position it has.
+//! A client that falls behind is disconnected immediately, and its queue is dropped. The events it missed are in
+//! the read model, so it can reconnect from its last position.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -22,16 +22,16 @@ use tokio::sync::Notify;
 
 use crate::database::rows::Standing;
 
-/// The maximum number of events that wait for one reader: more than one batch can bring.
+/// The maximum number of events queued for one client, which is more than one batch can contain.
 const WAITING_MAX: usize = 1024;
 
-/// The maximum number of bytes that wait for one reader, as they are stored. Decoded, they take a few times
-/// as much. A batch of usual events is a megabyte or two, and as much again comes while a reader on a slow
-/// line takes it.
+/// The maximum stored size of the events queued for one client. Decoded events take a few times more memory. A
+/// typical batch is one or two megabytes, and as much again can arrive while a client on a slow connection consumes
+/// it.
 const WAITING_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// The maximum number of bytes that wait for all readers together. Each event counts once, however many
-/// readers it waits for. Without this limit, hundreds of readers of as many executions would hold gigabytes.
+/// The maximum total size of queued events. Each event counts once, regardless of how many queues contain it.
+/// Without this limit, hundreds of clients watching different executions could hold gigabytes.
 const ALL_WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// A newly stored event.
@@ -44,7 +44,7 @@ pub struct NewEvent {
     pub weight: Weight,
 }
 
-/// The bytes of an event. They count for as long as the event waits for any reader.
+/// The size of an event, which counts toward the total while the event is in any queue.
 pub struct Weight {
     bytes: usize,
     all: Arc<AtomicUsize>,
@@ -56,11 +56,11 @@ impl Drop for Weight {
     }
 }
 
-/// The queues of all readers, by what they watch.
+/// The queues of all clients, grouped by what they watch.
 #[derive(Default)]
 pub struct Watches {
     open: Mutex<Open>,
-    /// The bytes of all waiting events.
+    /// The total size of all queued events.
     waiting: Arc<AtomicUsize>,
 }
 
@@ -70,10 +70,10 @@ struct Open {
     workspaces: BTreeMap<WorkspaceId, Vec<Weak<Queue>>>,
 }
 
-/// The reader's end of a queue.
+/// The receiving end of a queue.
 pub struct Watch(Arc<Queue>);
 
-/// The reader was too slow, and its queue was dropped.
+/// The client was too slow, and its queue was dropped.
 #[derive(Debug, PartialEq, Eq)]
 pub struct FellBehind;
 
@@ -99,13 +99,13 @@ impl Watches {
         watch(&mut self.open().workspaces, workspace)
     }
 
-    /// Returns true if there are no queues. The queue of a reader who has just left may still be there.
+    /// Returns whether there are no queues. The queue of a client that just disconnected may still be counted.
     pub fn is_idle(&self) -> bool {
         let open = self.open();
         open.executions.is_empty() && open.workspaces.is_empty()
     }
 
-    /// Returns true if there is any reader now.
+    /// Returns whether any client is currently connected.
     pub fn is_watched(&self) -> bool {
         let open = self.open();
         let executions = open.executions.values().flatten();
@@ -113,7 +113,7 @@ impl Watches {
         all.any(|queue| queue.strong_count() > 0)
     }
 
-    /// Counts the bytes of an event until the returned value is dropped with it.
+    /// Adds an event's size to the total until the returned value is dropped.
     pub fn weight(&self, bytes: usize) -> Weight {
         self.waiting.fetch_add(bytes, Ordering::Relaxed);
         let all = Arc::clone(&self.waiting);
@@ -126,11 +126,11 @@ impl Watches {
         hand_on(&mut open.executions, aggregate, item);
         hand_on(&mut open.workspaces, aggregate.workspace(), item);
         if Arc::strong_count(item) == 1 {
-            // Nobody waits for the event. It is dropped right after this, however large it is.
+            // No queue holds the event, so it is about to be dropped regardless of its size.
             return;
         }
         while self.waiting.load(Ordering::Relaxed) > ALL_WAITING_BYTES_MAX {
-            // The bytes that remain belong to events that readers have already taken.
+            // The remaining bytes belong to events that clients have already dequeued.
             if !open.let_go_of_the_last() {
                 break;
             }
@@ -138,13 +138,13 @@ impl Watches {
     }
 
     fn open(&self) -> MutexGuard<'_, Open> {
-        // A panic cannot leave the maps of queues half-changed.
+        // A panic cannot leave the queue maps in an inconsistent state.
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Open {
-    /// Disconnects the reader with the most unread bytes. Returns false if nothing waits for anyone.
+    /// Disconnects the client with the most unread bytes. Returns false if all queues are empty.
     fn let_go_of_the_last(&self) -> bool {
         let executions = self.executions.values().flatten();
         let all = executions.chain(self.workspaces.values().flatten());
@@ -175,7 +175,7 @@ fn hand_on<K: Ord>(open: &mut BTreeMap<K, Vec<Weak<Queue>>>, key: &K, item: &Arc
 }
 
 fn watch<K: Ord + Clone>(open: &mut BTreeMap<K, Vec<Weak<Queue>>>, key: &K) -> Watch {
-    // Readers may have left without an event since. Their queues are removed here.
+    // Remove the queues of clients that have disconnected since the last event.
     open.retain(|_, queues| {
         queues.retain(|queue| queue.strong_count() > 0);
         !queues.is_empty()
@@ -214,13 +214,13 @@ impl Queue {
     }
 
     fn unread(&self) -> MutexGuard<'_, Unread> {
-        // A panic cannot leave a queue half-changed.
+        // A panic cannot leave a queue in an inconsistent state.
         self.unread.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Watch {
-    /// Returns the next event. Cancelling the call loses nothing.
+    /// Returns the next event. Cancel-safe.
     pub async fn next(&mut self) -> Result<Arc<NewEvent>, FellBehind> {
         loop {
             let taken = {

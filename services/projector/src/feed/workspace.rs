@@ -1,13 +1,11 @@
-//! The feeds of a workspace: the stored events from the position where the reader resumes, page by page, then
-//! new events.
+//! Workspace feeds, which page through stored events from the client's resume position and then send new events.
 //!
-//! A page examines a limited number of events, however few of them match. After each page the reader is told
-//! its new position, so that it knows the feed is alive and need not begin again.
+//! Each page scans a limited number of events, however few of them match. After each page, the client is sent its
+//! new position, so that it knows the feed is alive and does not have to start over.
 //!
-//! The reader's place is a set of positions: everything in the workspace up to them was sent. Events are
-//! stored and sent in the order of their streams. An event beyond the place in its stream is therefore new,
-//! and any other was sent before. That holds within stored and new events, and also where the feed changes
-//! from one to the other.
+//! The client's progress is a set of positions: all of the workspace's events up to them have been sent. Events are
+//! stored and sent in stream order. An event beyond the position in its stream is therefore new, and any other was
+//! already sent. This holds for stored events, for live events, and across the transition between them.
 
 use std::{convert::Infallible, sync::Arc};
 
@@ -51,7 +49,7 @@ use crate::{
     sight::Sight,
 };
 
-/// The events of a workspace that a feed sends.
+/// A filter that selects which workspace events a feed sends.
 pub struct Filter {
     pub wanted: Wanted,
     /// Limits the feed to events that change what this person may vote on.
@@ -77,7 +75,7 @@ impl Filter {
     }
 }
 
-/// Streams complete `CloudEvents`: those after `after`, or only new ones if it is `None`.
+/// Streams complete `CloudEvents` starting from `after`, or only new events if it is `None`.
 pub async fn watch(
     api: &Api,
     principal: &Principal,
@@ -89,12 +87,12 @@ pub async fn watch(
     principal.require(described.grant)?;
     let place = api.feeds.places.take(principal, &api.host.metrics)?;
     if let Some(after) = after.as_ref().filter(|after| !api.reached.covers(after)) {
-        // A position that the log itself has not reached is not worth waiting for.
+        // Do not wait for a position that the log itself has not reached.
         api.reached.check(after)?;
         log::is_reached(&api.host, after).await?;
     }
     api.reached.at_least(after.as_ref()).await?;
-    // The watch begins before the end of the read model is read, so that no event is lost between the two.
+    // Subscribe before reading the end of the read model, so that no event is lost in between.
     let live = api.feeds.watches.of_workspace(&filter.wanted.workspace);
     let (_, end) = api.reader.end().await.map_err(|error| unreadable(&error))?;
     let (phase, turn, reached) = match after {
@@ -132,27 +130,26 @@ pub async fn watch(
         let event = feed.next().await?;
         Some((Ok::<_, Infallible>(event), feed))
     });
-    // This heartbeat is only needed while the feed waits for a turn. At other times the reader gets its
-    // position sooner.
+    // This heartbeat is needed only while the feed waits for a turn. Otherwise, the client receives its position
+    // sooner.
     let waiting = KeepAlive::new().interval(HEARTBEAT + CHECK_EVERY);
     let waiting = waiting.text("heartbeat");
     Ok(Sse::new(events).keep_alive(waiting).into_response())
 }
 
-/// The feed of one reader.
+/// The feed of one client.
 struct Feed {
     reader: Reader,
     feeds: Arc<Feeds>,
     filter: Filter,
-    /// The position up to which the reader has received everything.
+    /// The position up to which the client has received all events.
     reached: Positions,
     phase: Phase,
     /// The turn for the first page.
     turn: Option<Turn>,
-    /// The events of the last page that are not sent yet.
+    /// The events of the last page that have not been sent yet.
     unread: Page<Stored>,
-    /// The position up to which the last page has examined events. The reader is told it after the events of
-    /// the page.
+    /// The position up to which the last page scanned. It is sent to the client after the page's events.
     looked_at: Option<Position>,
     greeted: bool,
     over: bool,
@@ -164,9 +161,9 @@ struct Feed {
 }
 
 enum Phase {
-    /// The stored events from here on are not read yet.
+    /// The stored events from this position have not been read yet.
     Reading { stands: Stands },
-    /// The stored events were read up to `read`, and new events are received.
+    /// The stored events have been read up to `read`, and the feed is receiving new events.
     Live {
         live: Watch,
         read: Option<Positions>,
@@ -174,15 +171,15 @@ enum Phase {
 }
 
 impl Feed {
-    /// Returns the next message, or `None` if the feed is over or the reader may not read on.
+    /// Returns the next message, or `None` if the feed is closed or the client's credential is no longer valid.
     async fn next(&mut self) -> Option<Event> {
         if self.over || !self.credential.stands().await {
             return None;
         }
         if !self.greeted {
-            // This tells a reader its position, in case it is disconnected before its first event.
+            // Send the client its position, in case it disconnects before the first event.
             self.greeted = true;
-            return Some(self.here("from here on"));
+            return Some(self.here("starting position"));
         }
         loop {
             match self.unread.pop() {
@@ -201,7 +198,7 @@ impl Feed {
                 self.reached.advance(position);
                 return Some(self.here("heartbeat"));
             }
-            // A heartbeat is also due if many events are read and none is sent.
+            // A heartbeat is also due if many events were read but none matched.
             if Instant::now() >= self.heartbeat {
                 return Some(self.here("heartbeat"));
             }
@@ -211,7 +208,7 @@ impl Feed {
                     if let Some(said) = self.read(stands).await {
                         return Some(said);
                     }
-                    // The credential may have been revoked while others had their turns.
+                    // The credential may have been revoked while waiting for a turn.
                     if !self.credential.stands().await {
                         return None;
                     }
@@ -236,7 +233,7 @@ impl Feed {
                         Ok(item) => item,
                         Err(FellBehind) => return Some(self.over(TOO_SLOW)),
                     };
-                    // Everything stored before the event's batch has come before it.
+                    // Everything stored before this event's batch has already been delivered.
                     self.reached.advance_to(&item.before);
                     let standing = item.standing.as_ref();
                     let requester = standing.and_then(|it| it.requester.as_deref());
@@ -249,7 +246,7 @@ impl Feed {
         }
     }
 
-    /// Reads the next page. Returns a message only if the feed cannot go on.
+    /// Reads the next page. Returns a message only if the feed cannot continue.
     async fn read(&mut self, stands: Stands) -> Option<Event> {
         let shutdown = self.shutdown.clone();
         let read = tokio::select! {
@@ -270,13 +267,16 @@ impl Feed {
                 None
             }
             Err(error) => {
-                tracing::warn!(reason = chain(&error), "a feed cannot be read on");
+                tracing::warn!(
+                    reason = chain(&error),
+                    "failed to read the next page of a feed"
+                );
                 Some(self.over(UNREADABLE))
             }
         }
     }
 
-    /// Returns the next page as soon as it is this reader's turn.
+    /// Waits for this client's turn and then returns the next page.
     async fn page(
         &mut self,
         stands: Stands,
@@ -285,7 +285,7 @@ impl Feed {
             Some(first) => first,
             None => self.place.next_turn().await?,
         };
-        // The watch begins before the page is read, so that no event is lost between the two.
+        // Subscribe before reading the page, so that no event is lost in between.
         let watches = &self.feeds.watches;
         let live = watches.of_workspace(&self.filter.wanted.workspace);
         let page = self.reader.events(&self.filter.wanted, stands).await;
@@ -318,7 +318,7 @@ impl Feed {
         Some(message(reached, position, recorded, payloads, status))
     }
 
-    /// Tells the reader its position without an event.
+    /// Returns a message that reports the client's position without an event.
     fn here(&mut self, comment: &str) -> Event {
         self.heartbeat = Instant::now() + HEARTBEAT;
         Event::default()

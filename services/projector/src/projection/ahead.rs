@@ -1,4 +1,5 @@
-//! The events that were read from the log and are not stored yet. The next batch is read while one is stored.
+//! A read-ahead buffer of events that have not been stored yet. The next batch is read while the current one is
+//! stored.
 
 use std::{convert::Infallible, future::pending, mem, time::Duration};
 
@@ -8,28 +9,28 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::reached::Waits;
 
-/// The maximum number of events that wait to be stored, and also in one transaction. Larger transactions cost
-/// less for each event, up to about this size.
+/// The maximum number of buffered events, and of events per transaction. Up to about this size, larger transactions
+/// cost less per event.
 const EVENTS_MAX: usize = 2048;
 
-/// The bytes of waiting events, as they are stored, at which reading stops. The last read may exceed this
-/// limit by no more than the journal keeps for its reader.
+/// The stored size of buffered events at which reading stops. The last read can exceed this limit by at most the
+/// journal's own read buffer.
 const BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// The number of events in one read that shows that the log is read faster than it is stored. The next events
-/// are then already there.
+/// The number of events in one read which indicates that reading is outpacing storage, so that more events are
+/// already available.
 const READ_ON_AT: usize = 128;
 
-/// The time between two reads while a transaction is delayed. The journal keeps some hundreds of events for
-/// its reader, and taking them one by one costs more than taking many.
+/// The interval between reads while a transaction is delayed. The journal buffers a few hundred events, and taking
+/// them in bulk is cheaper than taking them one at a time.
 const READ_EVERY: Duration = Duration::from_millis(5);
 
-/// The time at which the next transaction begins.
+/// The time at which the next transaction starts.
 #[derive(Debug, Clone, Copy)]
 pub struct Pace {
-    /// The time if nobody waits for the events.
+    /// The start time if no request is waiting for the events.
     pub due: Instant,
-    /// The time if somebody waits for them.
+    /// The start time if a request is waiting for them.
     pub due_if_awaited: Instant,
 }
 
@@ -48,7 +49,7 @@ impl Ahead {
         }
     }
 
-    /// Reads until the limits are reached, and then never returns. Safe to cancel.
+    /// Reads until the buffer is full, and never returns. Cancel-safe.
     pub async fn read_on(&mut self) -> Infallible {
         while !self.is_full() {
             self.read().await;
@@ -56,7 +57,7 @@ impl Ahead {
         pending().await
     }
 
-    /// Reads until a transaction is due and there is something to store. Safe to cancel.
+    /// Reads until a transaction is due and there is something to store. Cancel-safe.
     pub async fn until_due(&mut self, pace: Pace, waits: &Waits, is_watched: impl Fn() -> bool) {
         if self.read.is_empty() {
             self.read().await;
@@ -91,7 +92,7 @@ impl Ahead {
 
     /// Returns the next batch, with at most `max` events.
     pub fn take(&mut self, max: usize) -> Vec<Entry> {
-        // Entries are costly to move, so the buffer gets room for another batch of this size at once.
+        // Entries are expensive to move, so preallocate room for another batch of this size.
         let mut next = Vec::with_capacity(self.read.len());
         next.extend(self.read.drain(max.min(self.read.len())..));
         let batch = mem::replace(&mut self.read, next);
