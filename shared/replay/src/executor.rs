@@ -1,9 +1,9 @@
-//! The executor's events. The result of a worker is an input. Every other event must be the first
-//! that `drive` asks for.
+//! Re-derives the executor's events. A worker's result is an input. Every other event must be the first one that
+//! `drive` produces.
 //!
-//! `drive` depends on some things that are not in every event: the process that decided, the
-//! deliveries that had just reached it, and the steps it was working on. They may vary only where
-//! they can matter: for the attempt that the event takes over or gives up.
+//! `drive` depends on inputs that not every event records: the process that decided, the deliveries that it had
+//! just received, and the steps that it was working on. Replay varies them only where they can matter: for the
+//! attempt that the event takes over or abandons.
 
 use std::collections::BTreeSet;
 
@@ -39,10 +39,10 @@ pub fn driven(state: &Execution, recorded: &Recorded, memory: &mut Memory<'_>) -
     )
 }
 
-/// The catalogue that a decision of the executor names.
+/// Returns the catalog sequence recorded in an executor decision.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "the others were not decided on the catalogue"
+    reason = "the other events do not depend on the catalog"
 )]
 fn named_catalogue(event: &Event) -> Option<u64> {
     match event {
@@ -57,7 +57,7 @@ fn named_catalogue(event: &Event) -> Option<u64> {
     }
 }
 
-/// The events that `drive` may ask for first.
+/// Returns the events that `drive` could produce first.
 fn possible(state: &Execution, recorded: &Recorded, catalogue: &Catalogue) -> Vec<Event> {
     let mut possible = Vec::new();
     for outside in outsides(state, &recorded.event) {
@@ -66,8 +66,8 @@ fn possible(state: &Execution, recorded: &Recorded, catalogue: &Catalogue) -> Ve
             owner: outside.owner,
             fresh: &outside.fresh,
             under_way: &|step, _| outside.lost != Some(step),
-            // A process that gets the wake-up of an attempt ends it in the same way. `outsides`
-            // includes that case.
+            // A process that receives an attempt's timer finishes the attempt in the same way, and `outsides`
+            // covers that case.
             overdue: &|_, _| false,
             catalogue,
             token_hash: &|_, _| outside.token_hash,
@@ -77,20 +77,20 @@ fn possible(state: &Execution, recorded: &Recorded, catalogue: &Catalogue) -> Ve
     possible
 }
 
-/// The inputs of an executor's decision besides state, time and catalogue.
+/// The inputs of an executor decision other than the state, time and catalog.
 struct Outside<'a> {
     owner: Incarnation,
     fresh: BTreeSet<EventId>,
-    /// The step whose attempt the process started, but does not work on.
+    /// The step whose attempt the process started but is not working on.
     lost: Option<&'a StepId>,
-    /// The hash of the token. The token itself is random, and not recorded.
+    /// The token's hash. The token itself is random and is not recorded.
     token_hash: Digest,
 }
 
-/// The possible inputs, the likeliest first.
+/// Returns the candidate inputs, most likely first.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "only starts and failures depend on who decides"
+    reason = "only starts and failures depend on the deciding process"
 )]
 fn outsides<'a>(state: &Execution, event: &'a Event) -> Vec<Outside<'a>> {
     let nobody = Outside {
@@ -130,7 +130,7 @@ fn run(state: &Execution) -> Option<(&Known, &Run)> {
     Some((known, known.run()?))
 }
 
-/// The wake-up that led to the attempt of a step.
+/// Returns the ID of the triggering event that led to a step's attempt.
 fn left_under(state: &Execution, step: &StepId) -> BTreeSet<EventId> {
     let step = run(state).and_then(|(_, run)| run.steps.get(step));
     step.and_then(Step::attempt)
@@ -149,7 +149,7 @@ fn owners_of(state: &Execution) -> BTreeSet<Incarnation> {
         .collect()
 }
 
-/// A step of the plan that runs, and the skill that it uses.
+/// A step of the running plan and the skill that it uses.
 struct Used<'a> {
     step: EffectiveStep<'a>,
     skill: &'a InstalledSkill,
@@ -178,14 +178,14 @@ pub fn completed(
     recorded: &Recorded,
     memory: &mut Memory<'_>,
 ) -> Derived {
-    // A pin names exact content, so every later catalogue has the same skill for it.
+    // A pin identifies exact content, so every later catalog resolves it to the same skill.
     let catalogue = memory.past.latest();
     let used = used(state, &event.step_id, &catalogue);
     if used.as_ref().is_some_and(Used::ends_by_itself) {
         return driven(state, recorded, memory);
     }
     if let Some(used) = used.as_ref().filter(|used| used.is(Builtin::Echo)) {
-        // `echo` runs inside the executor, and returns its input.
+        // `echo` runs inside the executor and returns its input.
         let echoed = used.step.inputs().unwrap_or(Value::Null);
         return match end(state, event, &Outcome::completed(echoed), recorded) {
             Ok(event) => Derived::Decision(event),
@@ -193,7 +193,7 @@ pub fn completed(
         };
     }
     if is_completed_later(state, event) {
-        // Only a report can complete the step now.
+        // Only an external report can complete the step now.
         return driven(state, recorded, memory);
     }
     let misfit = used.and_then(|used| misfit(&used, &event.output));
@@ -217,8 +217,8 @@ pub fn completed(
     }
 }
 
-/// True if only a report from outside can complete the step: the worker has accepted the attempt, or
-/// it is known that the attempt was not done.
+/// Returns true if only an external report can complete the step: the worker has accepted the attempt, or the
+/// attempt is known to have had no effect.
 fn is_completed_later(state: &Execution, event: &StepCompleted) -> bool {
     let step = run(state).and_then(|(_, run)| run.steps.get(&event.step_id));
     step.is_some_and(|step| match step.state {
@@ -233,8 +233,8 @@ fn is_completed_later(state: &Execution, event: &StepCompleted) -> bool {
     })
 }
 
-/// Decides again that a worker accepted a step to complete it later. Only the worker knows how long
-/// that may take, so the time is taken from the event.
+/// Re-derives the event in which a worker accepted a step for later completion. Only the worker knows how long that
+/// may take, so the duration comes from the event.
 pub fn accepted(state: &Execution, event: &StepAccepted, recorded: &Recorded) -> Derived {
     let outcome = Outcome::Accepted {
         within_ms: event.expires_at.since_ms(event.accepted_at),
@@ -257,11 +257,11 @@ fn end(
 }
 
 fn refused_outcome(refused: ending::Refused) -> Derived {
-    Derived::Nothing(What::Outcome, format!("it is refused: {refused}"))
+    Derived::Nothing(What::Outcome, format!("the outcome is rejected: {refused}"))
 }
 
-/// Compares an output with its action. The executor rejects or flags an output that does not match
-/// the schema.
+/// Validates an output against its action's schema and describes any mismatch. The executor rejects or flags such
+/// an output.
 fn misfit(used: &Used<'_>, output: &Value) -> Option<String> {
     let action = used.skill.metadata.actions.get(&used.step.planned.action)?;
     let said = match schema::faults(&action.output, output) {
@@ -273,7 +273,9 @@ fn misfit(used: &Used<'_>, output: &Value) -> Option<String> {
             .join("; "),
         Err(error) => error.to_string(),
     };
-    Some(format!("the output does not fit the action: {said}"))
+    Some(format!(
+        "the output does not match the action's schema: {said}"
+    ))
 }
 
 pub fn failed(
@@ -295,7 +297,7 @@ pub fn failed(
     let catalogue = memory.past.latest();
     let waits = used(state, &event.step_id, &catalogue).is_some_and(|used| used.ends_by_itself());
     if waits {
-        // Only the executor itself ends a wait.
+        // Only the executor can end a wait.
         return match found.likeliest {
             Some(event) => Derived::Decision(event),
             None => Derived::nothing_decided(),

@@ -1,8 +1,8 @@
-//! The whole log as JSON lines: `events export` writes them, `replay --from` reads them.
+//! The log as JSON lines, written by `events export` and read by `replay --from`.
 //!
-//! A [`Header`] comes first, then one [`Line`] per stored message. The catalogue precedes the
-//! executions, since they were decided on it. Bytes are written as they are stored, so that hashes
-//! can be checked on a copy.
+//! A [`Header`] comes first, followed by one [`Line`] per stored message. The catalog precedes the executions
+//! because their decisions depend on it. Bytes are written exactly as stored, so that hashes can be verified on a
+//! copy.
 //!
 //! * [`file`], [`lines`]: read an export
 
@@ -29,24 +29,24 @@ use tokio::{
 pub mod file;
 mod lines;
 
-/// The version of the format, in the header.
+/// The format version, stored in the header.
 pub const FORMAT: &str = "cp.export.v1";
 
-/// Messages per batch. With payloads of up to 256 KiB each, a batch takes up to 64 MiB, besides
-/// what the journal keeps for its reader.
+/// The number of messages per batch. With payloads of up to 256 KiB each, a batch uses up to 64 MiB, in addition to
+/// the journal's read buffer.
 const BATCH: usize = 256;
 
-/// The longest silence of a stream that has more messages. The cause is a broker that restarts, or
-/// purged messages that cannot be read.
+/// How long to wait for a stream that still has messages. A stall means that the broker is restarting, or that
+/// purged messages cannot be read.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The first line of an export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
     pub format: String,
-    /// The number of streams that executions are spread over.
+    /// The number of streams that executions are partitioned across.
     pub streams: u8,
-    /// The last position of each stream in the export. A file that ends earlier was cut off.
+    /// The last exported position of each stream. A file that ends earlier is truncated.
     pub positions: Positions,
 }
 
@@ -57,23 +57,22 @@ pub struct Line {
     pub sequence: u64,
     pub subject: String,
     pub headers: Vec<(String, String)>,
-    /// The payload in base64, including payloads that the log stores separately.
+    /// The base64-encoded payload, even if the log stores it separately.
     pub payload: String,
-    /// Time of storage by the broker's clock. Earlier exports do not have it.
+    /// The time the message was stored, by the broker's clock. Missing in older exports.
     #[serde(rename = "storedAt", default, skip_serializing_if = "Option::is_none")]
     pub stored_at: Option<Timestamp>,
-    /// A checksum of the line, so that a change shows without any other line: SHA-256 of `stream`,
-    /// `sequence`, `storedAt` and the event's hash, each with a line end. Earlier exports do not
-    /// have it.
+    /// A checksum that makes a modified line detectable on its own: the SHA-256 of `stream`, `sequence`, `storedAt`
+    /// and the event's hash, each followed by a newline. Missing in older exports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<Digest>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidLine {
-    #[error("`{0}` is not a stream of the log")]
+    #[error("`{0}` is not a log stream")]
     Stream(String),
-    #[error("the payload is not base64")]
+    #[error("the payload is not valid base64")]
     Payload,
 }
 
@@ -83,15 +82,13 @@ pub enum ExportError {
     Read(#[from] Unavailable),
     #[error("cannot follow the log")]
     Tail(#[from] TailError),
-    #[error(
-        "`{stream}` was read up to {reached} and ends at {end}: the rest does not come, try again"
-    )]
+    #[error("reading `{stream}` stalled at {reached} of {end}: try again")]
     Behind {
         stream: String,
         reached: u64,
         end: u64,
     },
-    #[error("a message cannot be written as JSON")]
+    #[error("cannot encode a message as JSON")]
     Encode(#[from] serde_json::Error),
     #[error("cannot write the export")]
     Write(#[from] std::io::Error),
@@ -103,13 +100,12 @@ pub enum ExportError {
 pub struct Exported {
     pub messages: u64,
     pub positions: Positions,
-    /// SHA-256 of the whole export. Replay finds changes between other events, but not that the end
-    /// of a history was cut off, or a whole history left out. To find that, somebody else has to
-    /// keep this hash.
+    /// The SHA-256 of the whole export. Replay detects changes in the middle of a history, but not a truncated or
+    /// entirely omitted history. To detect those, an independent party must keep this hash.
     pub sha256: Digest,
 }
 
-/// Writes the log up to its present end.
+/// Exports the log up to its current end.
 pub async fn run(
     journal: &dyn Journal,
     output: &mut (dyn AsyncWrite + Send + Unpin),
@@ -150,8 +146,8 @@ pub async fn run(
     })
 }
 
-/// The last sequence of each stream, with the catalogue first. The catalogue is asked last, so that
-/// it holds everything that the executions up to their ends were decided on.
+/// Returns the last sequence of each stream, with the catalog first. The catalog is queried last, so that it
+/// includes everything that the exported executions depend on.
 pub async fn ends(journal: &dyn Journal) -> Result<Vec<(StreamId, u64)>, Unavailable> {
     let mut ends = Vec::new();
     for stream in journal.streams() {
@@ -164,8 +160,8 @@ pub async fn ends(journal: &dyn Journal) -> Result<Vec<(StreamId, u64)>, Unavail
     Ok(ends)
 }
 
-/// Reads a whole stream up to `end`. The broker sends messages ahead, which costs it a fraction of
-/// answering requests for them.
+/// A reader for a whole stream, up to `end`. The broker pushes messages ahead, which is much cheaper for it than
+/// serving individual requests.
 pub struct Reading<'a> {
     journal: &'a dyn Journal,
     tail: Box<dyn Tail>,
@@ -190,13 +186,13 @@ impl<'a> Reading<'a> {
         })
     }
 
-    /// The next messages in order, or `None` at the end.
+    /// Returns the next messages in order, or `None` at the end.
     pub async fn next(&mut self) -> Result<Option<Vec<Entry>>, ExportError> {
         if self.reached >= self.end {
             return Ok(None);
         }
         let Ok(mut entries) = timeout(SILENCE_MAX, self.tail.next_batch(BATCH)).await else {
-            // A direct read may name the reason for the silence.
+            // A direct read may reveal why the stream stalled.
             let asked = read(self.journal, self.stream, self.reached, self.end).await;
             return Err(asked.err().unwrap_or_else(|| ExportError::Behind {
                 stream: self.stream.name(),
@@ -211,7 +207,7 @@ impl<'a> Reading<'a> {
     }
 }
 
-/// The next messages of a stream, up to `end`. An empty result is an error.
+/// Reads the next messages of a stream, up to `end`. Fails if there are none.
 pub async fn read(
     journal: &dyn Journal,
     stream: StreamId,
@@ -259,7 +255,7 @@ impl From<&Entry> for Line {
     }
 }
 
-/// The value of [`Line::check`].
+/// Computes [`Line::check`].
 fn check(entry: &Entry) -> Digest {
     let recorded = entry.recorded.as_ref();
     let hash = recorded.map_or_else(|_| entry.raw.hash(), |recorded| recorded.hash);

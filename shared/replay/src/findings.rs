@@ -1,5 +1,5 @@
-//! The findings of all walks along the log, each with its place. Several walks make one report,
-//! which is the same however the aggregates were divided.
+//! The findings of all log walks, each with its location. They are merged into one report, which does not depend on
+//! how the aggregates were partitioned.
 
 use std::collections::BTreeMap;
 
@@ -19,16 +19,14 @@ pub struct Findings {
     pub citations: Citations,
     /// The number of the current message.
     number: u64,
-    /// Differences in the order of the log. Several at one message are in the order in which they
-    /// were found.
+    /// The differences in log order. Differences in the same message are in the order they were found.
     differences: BTreeMap<(u64, u64), Difference>,
     not_rederived: Vec<(u64, NotRederived)>,
     unfinished: Vec<(AggregateId, Unfinished)>,
 }
 
 impl Findings {
-    /// Sets the message that the following findings belong to. Its number must not be lower than
-    /// the one before.
+    /// Sets the message that subsequent findings belong to. The number must not decrease.
     pub fn at(&mut self, number: u64) {
         self.number = number;
     }
@@ -53,7 +51,7 @@ impl Findings {
         self.differs_at(self.number, difference);
     }
 
-    /// Adds a difference of an earlier message.
+    /// Adds a difference for an earlier message.
     pub fn differs_at(&mut self, number: u64, difference: Difference) {
         self.summary.differences += 1;
         let key = (number, self.summary.differences);
@@ -72,7 +70,7 @@ impl Findings {
         }
     }
 
-    /// Adds an unfinished execution. The caller adds them in the order of their aggregates.
+    /// Adds an unfinished execution. The caller must add them in aggregate order.
     pub fn unfinished(
         &mut self,
         aggregate: &AggregateId,
@@ -92,7 +90,7 @@ impl Findings {
         }
     }
 
-    /// Merges the findings of walks along different aggregates.
+    /// Merges the findings of walks over different aggregates.
     pub fn report(
         walks: impl IntoIterator<Item = Self>,
         check: Check,
@@ -121,8 +119,7 @@ impl Findings {
     }
 }
 
-/// Sorts and shortens a list. Each walk has kept its first findings, so the first of all are among
-/// them.
+/// Sorts and truncates a list. Each walk keeps its earliest findings, so the earliest overall are among them.
 fn in_order<K: Ord, T>(mut found: Vec<(K, T)>, max: usize) -> Vec<T> {
     found.sort_by(|(one, _), (other, _)| one.cmp(other));
     found.truncate(max);

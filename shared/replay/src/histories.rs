@@ -1,8 +1,7 @@
-//! The aggregates of the log, each as far as it was read.
+//! The state of each aggregate in the log, as far as it has been read.
 //!
-//! Memory is bounded by the number of executions that are under way at once, with some ten
-//! kilobytes each. An execution that has ended for good leaves only its head, which takes about a
-//! hundred bytes.
+//! Memory use is bounded by the number of concurrently running executions, at roughly ten kilobytes each. For a
+//! permanently finished execution, only the head is kept, which takes about a hundred bytes.
 
 use std::collections::HashMap;
 
@@ -25,12 +24,12 @@ use crate::{
     moment::Timeline,
 };
 
-/// An aggregate, as far as it was read.
+/// The state of an aggregate, as far as it has been read.
 pub struct History {
     pub head: Option<Head>,
     /// The event at the head.
     pub last: Option<Last>,
-    /// Two events that do not agree, until the next one shows which was changed.
+    /// A mismatch between two events, kept until the next event shows which one was modified.
     pub doubt: Option<Doubt>,
     pub timeline: Timeline,
     pub fold: Fold,
@@ -43,9 +42,9 @@ pub enum Fold {
     Hold(Holds),
     Schedule(Schedule),
     Budget(Budget),
-    /// Incidents and notices: nothing is derived from them.
+    /// Incidents and notifications, from which nothing is derived.
     Unfolded,
-    /// An execution that has ended permanently: only the collection of its result may follow.
+    /// A permanently finished execution. Only the collection of its result may follow.
     Ended,
     /// A history from which nothing more can be derived.
     Broken(&'static str),
@@ -55,11 +54,11 @@ pub enum Fold {
 pub struct Histories {
     going: HashMap<AggregateId, Box<History>>,
     ended: HashMap<Ended, Head>,
-    /// Numbers of the workspaces. They are few, and each is named by very many executions.
+    /// Interned workspace IDs. There are few workspaces, each referenced by very many executions.
     workspaces: HashMap<WorkspaceId, u32>,
 }
 
-/// The key of an execution, in few bytes.
+/// A compact key for an execution.
 #[derive(PartialEq, Eq, Hash)]
 struct Ended {
     workspace: u32,
@@ -67,8 +66,8 @@ struct Ended {
 }
 
 impl Histories {
-    /// Takes the history of an aggregate out, until [`Self::put`] returns it. `None` if the
-    /// aggregate is new.
+    /// Removes and returns an aggregate's history, which [`Self::put`] stores again. Returns `None` for a new
+    /// aggregate.
     pub fn take(&mut self, aggregate: &AggregateId) -> Option<Box<History>> {
         if let Some(history) = self.going.remove(aggregate) {
             return Some(history);
@@ -102,13 +101,13 @@ impl Histories {
         self.going.insert(aggregate.clone(), history);
     }
 
-    /// Broken chains at the end of a history, which no later event can settle.
+    /// Takes the chain breaks at the end of histories, which no later event can resolve.
     pub fn doubts(&mut self) -> impl Iterator<Item = (&AggregateId, Doubt)> {
         let going = self.going.iter_mut();
         going.filter_map(|(aggregate, history)| Some((aggregate, history.doubt.take()?)))
     }
 
-    /// Executions that have not ended, in order.
+    /// Returns the unfinished executions in order.
     pub fn unfinished(&self) -> Vec<(&AggregateId, &Known)> {
         let mut unfinished: Vec<_> = (self.going.iter())
             .filter_map(|(aggregate, history)| match &history.fold {
@@ -140,7 +139,7 @@ impl Histories {
     }
 }
 
-/// The bytes of an execution's id, if the id is spelled in the usual way.
+/// Returns the bytes of an execution ID, if it is in canonical form.
 fn execution(aggregate: &AggregateId) -> Option<[u8; 16]> {
     if aggregate.kind() != AggregateKind::Execution {
         return None;
@@ -175,7 +174,7 @@ impl Fold {
         }
     }
 
-    /// The state after the event, or the reason why the event is illegal.
+    /// Returns the state after the event, or the reason why the event is an invalid transition.
     pub fn evolve(self, recorded: &Recorded) -> Result<Self, String> {
         match self {
             Self::Execution(state) => match state.evolve(recorded) {
@@ -194,7 +193,7 @@ impl Fold {
         }
     }
 
-    /// Makes the next decision follow these rules.
+    /// Sets the rules version for the next decision.
     pub fn follow(&mut self, rules: Rules) {
         if let Self::Execution(state) = self {
             state.follow(rules);
@@ -217,7 +216,7 @@ impl Fold {
     }
 }
 
-/// True if the execution has ended, may not be retried, and can get no more reports.
+/// Returns true if the execution has finished, cannot be retried, and cannot receive more reports.
 fn nothing_follows(known: &Known) -> bool {
     match &known.stage {
         Stage::Rejected { .. } | Stage::Completed { .. } | Stage::Failed { run: None, .. } => true,

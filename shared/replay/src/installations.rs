@@ -1,4 +1,4 @@
-//! The events of skills, policies, holds and schedules, derived from the state before them.
+//! Re-derives skill, policy, hold and schedule events from the preceding state.
 
 use contracts::{event::Event, record::Recorded, subject::AggregateId};
 use domain::{
@@ -15,7 +15,7 @@ use crate::{
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a skill's subjects hold no other events"
+    reason = "a skill's subjects contain no other events"
 )]
 pub fn of_skill(state: &Skill, recorded: &Recorded, memory: &mut Memory<'_>) -> Derived {
     let aggregate = &recorded.subject.aggregate;
@@ -61,8 +61,8 @@ pub fn of_skill(state: &Skill, recorded: &Recorded, memory: &mut Memory<'_>) -> 
     }
 }
 
-/// Decides an answer of the verifier again: signature, publisher and manifest are checked at the
-/// recorded time, against the trust that was active then.
+/// Re-derives the verifier's decision. The signature, publisher and manifest are checked at the recorded time,
+/// against the trust that was active then.
 fn answered(
     state: &Skill,
     recorded: &Recorded,
@@ -76,17 +76,20 @@ fn answered(
 }
 
 fn of_another_skill() -> Derived {
-    let why = "the payload is of another skill than the subject";
+    let why = "the payload and the subject refer to different skills";
     Derived::Nothing(What::Request, why.to_owned())
 }
 
 fn refused(code: &str, why: &str) -> Derived {
-    Derived::Nothing(What::Request, format!("it is refused with `{code}`: {why}"))
+    Derived::Nothing(
+        What::Request,
+        format!("the request is rejected with `{code}`: {why}"),
+    )
 }
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a hold's subjects have no other events"
+    reason = "a hold's subjects contain no other events"
 )]
 pub fn of_hold(state: &Holds, recorded: &Recorded) -> Derived {
     let aggregate = &recorded.subject.aggregate;
@@ -106,7 +109,7 @@ pub fn of_hold(state: &Holds, recorded: &Recorded) -> Derived {
             }
         }
         Event::HoldPlaced(_) | Event::HoldLifted(_) => {
-            let why = "the payload is of another hold than the subject";
+            let why = "the payload and the subject refer to different holds";
             Derived::Nothing(What::Request, why.to_owned())
         }
         _ => Derived::Taken,
@@ -115,14 +118,14 @@ pub fn of_hold(state: &Holds, recorded: &Recorded) -> Derived {
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a schedule's subjects have no other events"
+    reason = "a schedule's subjects contain no other events"
 )]
 pub fn of_schedule(state: &Schedule, recorded: &Recorded) -> Derived {
     let aggregate = &recorded.subject.aggregate;
     let is_its = |id| *aggregate == AggregateId::schedule(aggregate.workspace().clone(), id);
     let decided = match &recorded.event {
         Event::ScheduleCreated(event) if is_its(&event.schedule_id) => {
-            // Nothing records whether the request would have replaced another one.
+            // The event does not record whether the request allowed replacing a schedule, so assume that it did.
             schedule::create(state, event.as_ref().clone(), true)
         }
         Event::ScheduleDisabled(event) if is_its(&event.schedule_id) => {
@@ -130,7 +133,7 @@ pub fn of_schedule(state: &Schedule, recorded: &Recorded) -> Derived {
             schedule::disable(state, id, &event.by, reason, event.disabled_at)
         }
         Event::ScheduleCreated(_) | Event::ScheduleDisabled(_) => {
-            let why = "the payload is of another schedule than the subject";
+            let why = "the payload and the subject refer to different schedules";
             return Derived::Nothing(What::Request, why.to_owned());
         }
         _ => return Derived::Taken,
@@ -143,7 +146,7 @@ pub fn of_schedule(state: &Schedule, recorded: &Recorded) -> Derived {
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a policy's subjects hold no other events"
+    reason = "a policy's subjects contain no other events"
 )]
 pub fn of_policy(state: &Policy, recorded: &Recorded, memory: &mut Memory<'_>) -> Derived {
     match &recorded.event {

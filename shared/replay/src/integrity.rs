@@ -1,5 +1,5 @@
-//! Checks that apply to every event: its headers must be those that its writer seals it with, after
-//! the event before it. [`crate::blame`] has the check of the chain.
+//! Checks that apply to every event: its headers must match those that its writer would seal it with, given the
+//! previous event. [`crate::blame`] checks the hash chain.
 
 use std::collections::BTreeSet;
 
@@ -17,15 +17,15 @@ use crate::{
     report::{Change, What},
 };
 
-/// A fault of an event's headers.
+/// An error in an event's headers.
 pub struct Fault {
     pub what: What,
     pub message: &'static str,
     pub changes: Vec<Change>,
 }
 
-/// Compares the headers with the expected ones. `trace` is the trace that the events of planner,
-/// verifier and executor belong to.
+/// Compares the headers with the expected ones. `trace` is the trace that planner, verifier and executor events
+/// must belong to.
 pub fn faults(
     head: Option<&Head>,
     recorded: &Recorded,
@@ -36,7 +36,7 @@ pub fn faults(
     let Some(writer) = writer(event) else {
         return vec![Fault {
             what: What::Writer,
-            message: "it names no service as its writer",
+            message: "the event does not specify a known service as its writer",
             changes: Vec::new(),
         }];
     };
@@ -53,7 +53,7 @@ pub fn faults(
     let aggregate = &recorded.subject.aggregate;
     let expected = Attributes::sealed(aggregate, head, event.name(), writer, &cause, time);
     let expected = expected.with_payload(&raw.payload).to_headers();
-    // Decoding has already found that these are the headers of an event.
+    // Decoding has already verified that these are event headers.
     let found = raw.headers.iter();
     let found = found.map(|(name, value)| (name.as_str(), value.as_str()));
     if expected.iter().eq(found.clone()) {
@@ -63,13 +63,13 @@ pub fn faults(
         Ok(found) => compare(&expected, &found),
         Err(_) => vec![Fault {
             what: What::Unreadable,
-            message: "its headers are not those of an event",
+            message: "the message does not have valid event headers",
             changes: Vec::new(),
         }],
     }
 }
 
-/// Checks the event's id, which follows from its place. A changed subject shows here.
+/// Checks the event's ID, which is derived from its location. This detects a modified subject.
 pub fn is_in_place(recorded: &Recorded) -> bool {
     let attributes = &recorded.attributes;
     let before = recorded.version().checked_sub(1).filter(|it| *it > 0);
@@ -108,8 +108,7 @@ fn compare(expected: &Headers, found: &Fields<'_>) -> Vec<Fault> {
         .collect();
     names
         .into_iter()
-        // The chain is left to `blame`, because only the events around a break show which one was
-        // changed.
+        // `blame` checks the chain, because only the events around a break show which one was modified.
         .filter(|name| *name != "ce-prevhash" && expected.get(name) != found.get(name))
         .map(|name| {
             let owned = |value: Option<&str>| value.map(str::to_owned);
@@ -135,14 +134,23 @@ fn fault_of(header: &str) -> (What, &'static str) {
     match header {
         "ce-id" => (
             What::Id,
-            "its id does not follow from its aggregate, its version and its cause",
+            "the event ID does not match the one derived from its aggregate, version and cause",
         ),
         "ce-time" => (
             What::Time,
-            "its time is before the event before it, or not when it was asked for",
+            "the event time precedes the previous event or does not match the request time",
         ),
-        "ce-source" => (What::Writer, "another service may write it"),
-        "traceparent" => (What::Header, "it does not belong to the execution's trace"),
-        _ => (What::Header, "its writer does not set this header so"),
+        "ce-source" => (
+            What::Writer,
+            "only a different service may write this event",
+        ),
+        "traceparent" => (
+            What::Header,
+            "the event does not belong to the execution's trace",
+        ),
+        _ => (
+            What::Header,
+            "the header differs from the value that the event's writer sets",
+        ),
     }
 }

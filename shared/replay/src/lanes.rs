@@ -1,9 +1,9 @@
-//! Several walks in parallel, each along the aggregates of some shards.
+//! Runs several walks in parallel, each over the aggregates of a subset of shards.
 //!
-//! Nothing depends on the order of two aggregates, except for the catalogue. It is therefore read
-//! first, and every lane has all of it.
+//! Aggregates are independent of each other, except for the catalog. The catalog is therefore read first, and every
+//! lane has all of it.
 //!
-//! Memory is bounded: a lane with [`BATCHES_MAX`] waiting batches holds up its sender.
+//! Memory use is bounded: a lane with [`BATCHES_MAX`] queued batches applies backpressure to its sender.
 
 use std::{collections::BTreeMap, hash::Hasher as _, panic::resume_unwind};
 
@@ -22,17 +22,17 @@ use crate::{
     walk::{Changed, Walk},
 };
 
-/// Batches that wait for each lane: the next one, and one more while that is handed over.
+/// The number of batches queued per lane: the next batch, and one more during the handoff.
 const BATCHES_MAX: usize = 2;
 
-/// A message with its number, in the order of reading.
+/// A message with its number in read order.
 type Numbered = (u64, Known);
 
-/// A message, and how it is known to have been changed.
+/// A message, and any evidence that it was modified.
 type Known = (Entry, Option<Changed>);
 
 pub struct Lanes {
-    /// The walk along the catalogue, and along everything if there are no lanes.
+    /// The walk over the catalog, or over everything if there are no lanes.
     first: Walk,
     whole: Whole,
     signed: Option<Signed>,
@@ -42,7 +42,7 @@ pub struct Lanes {
     beside: Vec<Lane>,
 }
 
-/// The streams that arrive without a gap: none, only the catalogue, or all.
+/// Which streams are expected to have no gaps: none, only the catalog, or all.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Whole {
     Nothing,
@@ -57,7 +57,7 @@ struct Lane {
 }
 
 impl Lanes {
-    /// Sets up the walks. If `lanes_max` is 0, everything runs on the caller's thread.
+    /// Creates the walks. If `lanes_max` is 0, everything runs on the caller's thread.
     pub fn new(first: Walk, whole: Whole, lanes_max: usize) -> Self {
         Self {
             first,
@@ -70,12 +70,12 @@ impl Lanes {
         }
     }
 
-    /// Requires that the log agrees with a signed checkpoint.
+    /// Requires the log to match a signed checkpoint.
     pub fn must_hold(&mut self, checkpoint: &Checkpoint) {
         self.signed = Some(Signed::new(checkpoint));
     }
 
-    /// Notes that the catalogue reaches up to `sequence`.
+    /// Records that the catalog extends to `sequence`.
     pub fn catalogue_ends(&mut self, sequence: u64) {
         self.first.catalogue_ends(sequence);
     }
@@ -84,13 +84,13 @@ impl Lanes {
         self.beside_max
     }
 
-    /// Takes the next messages of a stream. The whole catalogue must come first.
+    /// Processes the next messages of a stream. The whole catalog must come first.
     pub async fn take(&mut self, entries: Vec<Entry>) {
         let entries = entries.into_iter().map(|entry| (entry, None));
         self.take_known(entries.collect()).await;
     }
 
-    /// Takes messages that may be known to have been changed, by other means than the chain.
+    /// Processes messages that a check other than the hash chain may already have flagged as modified.
     pub async fn take_known(&mut self, entries: Vec<Known>) {
         for (entry, changed) in entries {
             self.taken += 1;
@@ -115,14 +115,13 @@ impl Lanes {
         for lane in &mut self.beside {
             if !lane.filling.is_empty() {
                 let batch = std::mem::take(&mut lane.filling);
-                // Sending fails only if the lane has panicked, which is reported when it ends.
+                // Sending fails only if the lane has panicked, which is reported when it is joined.
                 let _ = lane.sender.send(batch).await;
             }
         }
     }
 
-    /// Reports missing messages. Nothing is ever deleted from a stream, so its sequences have no
-    /// gaps.
+    /// Reports missing messages. Nothing is ever deleted from a stream, so its sequence numbers have no gaps.
     fn no_gap(&mut self, position: Position) {
         let Position { stream, sequence } = position;
         let asked = match stream {
@@ -139,14 +138,17 @@ impl Lanes {
                 sequence: due,
             };
             let last = sequence - 1;
-            let why = format!("`{}` lacks {due} to {last}", stream.name());
+            let why = format!(
+                "`{}` is missing sequence numbers {due} to {last}",
+                stream.name()
+            );
             let findings = &mut self.first.findings;
             findings.at(self.taken);
             findings.differs(Place::nowhere(first, ""), What::Missing, why, Vec::new());
         }
     }
 
-    /// The findings of all walks. Those about the log as a whole come first.
+    /// Returns the findings of all walks, starting with those about the log as a whole.
     pub async fn finish(mut self) -> Vec<Findings> {
         for (position, why) in self.signed.into_iter().flat_map(Signed::finish) {
             let place = Place::nowhere(position, "");
@@ -184,8 +186,8 @@ impl Lane {
     }
 }
 
-/// Chooses the lane of a message. All messages of an aggregate go to the same lane, even if their
-/// subjects cannot be understood.
+/// Selects a message's lane. All messages of an aggregate go to the same lane, even if their subjects cannot be
+/// parsed.
 fn lane_of(subject: &str, lanes: usize) -> usize {
     let shard = subject.split('.').nth(3).unwrap_or_default();
     let mut hasher = std::hash::DefaultHasher::new();

@@ -1,31 +1,31 @@
-//! Replay: decides everything in the log again, and reports what comes out differently.
+//! Replays the log and reports decisions that differ.
 //!
-//! Each event is derived from the fold of those before it, at its own time, on the catalogue that
-//! it names. Input from outside (a submit, a vote, a worker's result) is put to the same deciders
-//! again. Their results must equal the stored events byte for byte, apart from [`prose`].
+//! Each event is re-derived from the fold of the preceding events, at its recorded time and against the catalog
+//! that it specifies. External inputs, such as a submission, a vote or a worker's result, are passed to the same
+//! deciders again. The results must equal the stored events byte for byte, apart from [`prose`].
 //!
-//! [`Check::ChainOnly`] makes no decision again. It checks that every event is there, holds the
-//! hash of the one before it, and is legal after it.
+//! [`Check::ChainOnly`] does not replay decisions. It checks that every event is present, contains the previous
+//! event's hash, and is a valid transition.
 //!
-//! Deliberately absent: side effects, and any way to repair a log.
+//! By design, replay has no side effects and cannot repair a log.
 //!
-//! * [`selection`], [`source`], [`export`]: what is replayed, and where it is read from: the log, a
-//!   file that `events export` wrote, or proved parts of a log
-//! * [`report`], [`findings`]: the results, and the exit code
-//! * [`lanes`], [`walk`], [`histories`]: reading every aggregate in order, many of them in parallel
-//! * [`integrity`], [`diff`]: the headers and the payload of an event
-//! * [`blame`]: finds the changed event if two events do not agree
-//! * [`decisions`], [`executor`], [`requests`], [`installations`]: the deciders, by what they decide
-//! * [`budgets`]: compares the totals in verdicts with the events of their budgets
-//! * [`origin`]: who writes an event, and when it was asked for
-//! * [`past`], [`moment`], [`derived`]: the catalogue and the time of a decision, and its result
+//! * [`selection`], [`source`], [`export`]: what to replay and where to read it from: the log, a file written by
+//!   `events export`, or parts of a log with inclusion proofs
+//! * [`report`], [`findings`]: the results and the exit code
+//! * [`lanes`], [`walk`], [`histories`]: read each aggregate in order, many in parallel
+//! * [`integrity`], [`diff`]: compare an event's headers and payload
+//! * [`blame`]: identifies the modified event when two events are inconsistent
+//! * [`decisions`], [`executor`], [`requests`], [`installations`]: call the deciders, grouped by decision type
+//! * [`budgets`]: compares the totals in verdicts with the budget events
+//! * [`origin`]: an event's writer and request time
+//! * [`past`], [`moment`], [`derived`]: a decision's catalog, time and result
 //! * [`signed`]: compares the log with a signed checkpoint
-//! * [`progress`], [`error`]: how far a replay is, and why one is impossible
+//! * [`progress`], [`error`]: progress reports, and errors that prevent a replay
 //!
-//! Replay without a checkpoint cannot see that a tail was cut off, or that a history was forged as
-//! a whole, so that every event follows from the ones before it. It also cannot see that facts were
-//! too old if the clock of the service or of the broker says otherwise: a wrong clock must not
-//! raise an alarm. In an export, the chain of hashes does not cover the broker's times.
+//! Without a checkpoint, replay cannot detect a truncated log, or a history that was forged in full so that every
+//! event follows from the previous ones. It also cannot detect stale facts if either the service's or the broker's
+//! clock indicates that they were current, because a wrong clock must not raise a false alarm. In an export, the
+//! hash chain does not cover the broker's timestamps.
 
 use std::sync::Arc;
 
@@ -67,22 +67,22 @@ pub use report::Report;
 pub use selection::{Check, Selection};
 pub use source::{Proofs, Source};
 
-/// Settings of a replay.
+/// Replay options.
 #[derive(Clone)]
 pub struct Options {
     pub check: Check,
-    /// The judge of policies. It may have loaded bundles already.
+    /// The policy evaluator. It may already have bundles loaded.
     pub judge: Arc<Judge>,
-    /// The number of threads that share the aggregates. With 0, everything runs on the caller's
-    /// thread. A simulation needs that if its time stands still while nothing waits.
+    /// The number of threads that the aggregates are divided among. With 0, everything runs on the caller's thread,
+    /// which a simulation needs if its clock advances only while tasks are waiting.
     pub threads: usize,
-    /// A signed checkpoint that the log must agree with.
+    /// A signed checkpoint that the log must match.
     pub checkpoint: Option<Checkpoint>,
-    /// The longest list of unfinished executions.
+    /// The maximum number of unfinished executions to list.
     pub unfinished_max: usize,
 }
 
-/// More threads than these would only wait for the broker.
+/// The maximum number of threads. Additional threads would only wait for the broker.
 const THREADS_MAX: usize = 16;
 
 impl Default for Options {
@@ -98,12 +98,12 @@ impl Default for Options {
     }
 }
 
-/// Replays the selected part of the log as it stands now.
+/// Replays the selected part of the log in its current state.
 pub async fn run(source: Source, selection: &Selection) -> Result<Report, ReplayError> {
     run_as(source, selection, &Options::default(), &mut |_| {}).await
 }
 
-/// Like [`run`], on the caller's thread, and with a judge that may have loaded bundles already.
+/// Like [`run`], but on the caller's thread and with a policy evaluator that may already have bundles loaded.
 pub async fn run_with(
     source: Source,
     selection: &Selection,
@@ -117,7 +117,7 @@ pub async fn run_with(
     run_as(source, selection, &options, &mut |_| {}).await
 }
 
-/// Like [`run`], with options, and with reports of the progress.
+/// Like [`run`], with options and progress reports.
 pub async fn run_as(
     source: Source,
     selection: &Selection,
@@ -131,7 +131,7 @@ pub async fn run_as(
     };
     let threads = match selection {
         Selection::All => options.threads,
-        // A single aggregate cannot be divided.
+        // A single aggregate cannot be replayed in parallel.
         Selection::One { .. } => 0,
     };
     let judge = Arc::clone(&options.judge);

@@ -1,5 +1,5 @@
-//! The time of a decision, by two clocks. The clock of the service that decided may be wrong. The
-//! broker's clock is the same for all, but shows only when things were stored.
+//! The time of a decision according to two clocks. The deciding service's clock may be wrong. The broker's clock is
+//! shared by all services, but shows only when events were stored.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,17 @@ use crate::origin::writer;
 
 #[derive(Debug, Clone, Copy)]
 pub struct Moment {
-    /// `ce-time`: the clock of the service, but never before the event that it follows.
+    /// `ce-time`: the service's clock, but never earlier than the previous event.
     pub decided_at: Timestamp,
-    /// The time of storage, by the broker's clock. It may be much later if the service was paused
-    /// in between.
+    /// The time the event was stored, by the broker's clock. It can be much later if the service was paused in
+    /// between.
     pub stored_at: Option<Timestamp>,
-    /// The latest instant, by the broker's clock, at which the service had certainly not yet asked
-    /// for its facts. Everything that was stored by then is in the facts.
+    /// The latest time, by the broker's clock, at which the service had certainly not yet loaded its facts. The
+    /// facts include everything stored by then.
     pub facts_after: Option<Timestamp>,
 }
 
-/// The times at which the events of one aggregate were stored.
+/// The storage times of one aggregate's events.
 #[derive(Default)]
 pub struct Timeline {
     stored: BTreeMap<EventId, Timestamp>,
@@ -29,11 +29,11 @@ pub struct Timeline {
 struct Last {
     decision: Decision,
     stored_at: Option<Timestamp>,
-    /// The time at which the event before the whole decision was stored.
+    /// The storage time of the event that precedes the whole decision.
     decided_after: Option<Timestamp>,
 }
 
-/// Values that all events of a decision share.
+/// The values shared by all events of one decision.
 #[derive(PartialEq, Eq)]
 struct Decision {
     by: Option<Service>,
@@ -41,7 +41,7 @@ struct Decision {
 }
 
 impl Timeline {
-    /// Adds the next event, and returns the time of its decision.
+    /// Adds the next event and returns the time of its decision.
     pub fn take(&mut self, recorded: &Recorded, stored_at: Option<Timestamp>) -> Moment {
         let decision = Decision {
             by: writer(&recorded.event),
@@ -68,12 +68,11 @@ impl Timeline {
         moment
     }
 
-    /// The value of [`Moment::facts_after`].
+    /// Computes [`Moment::facts_after`].
     ///
-    /// Every service asks for its facts after it has received the message that wakes it. Only the
-    /// executor asks again for each state that it comes to: planner and verifier may have asked
-    /// before the event that they decide on was stored. A timer is not in the log, so the event
-    /// before the decision is all there is to go by.
+    /// Every service loads its facts after receiving the message that wakes it. Only the executor reloads them for
+    /// each state that it reaches; the planner and verifier may have loaded them before the event that they decide
+    /// on was stored. Timers are not in the log, so for them the only reference is the event before the decision.
     fn facts_after(
         &self,
         recorded: &Recorded,

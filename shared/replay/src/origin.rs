@@ -1,4 +1,4 @@
-//! The origin of an event: the service that writes it, and the time of the request behind it.
+//! The origin of an event: the service that writes it and the time of the underlying request.
 
 use contracts::{
     event::{Event, Service},
@@ -6,7 +6,7 @@ use contracts::{
     time::Timestamp,
 };
 
-/// The service that must have written the event. `None` if an incident names no known service.
+/// Returns the service that must have written the event, or `None` if an incident specifies an unknown service.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "every other event has one writer"
@@ -22,7 +22,7 @@ pub fn writer(event: &Event) -> Option<Service> {
     }
 }
 
-/// True if the planner, and not the verifier, rejects a plan for this cause.
+/// Returns true if the planner, rather than the verifier, rejects a plan for this cause.
 pub fn is_planners(cause: RejectionCause) -> bool {
     match cause {
         RejectionCause::Compile | RejectionCause::DraftTimeout => true,
@@ -30,8 +30,8 @@ pub fn is_planners(cause: RejectionCause) -> bool {
     }
 }
 
-/// The recorded time of a request from outside, which its decision read from the clock. All other
-/// events are decided at the event's time.
+/// Returns the recorded time of an external request, which its decider read from the clock. All other events are
+/// decided at the event's own time.
 #[expect(
     clippy::wildcard_enum_match_arm,
     reason = "planner, verifier and executor decide at the event's time"

@@ -1,8 +1,8 @@
-//! The catalogue as it stood at any sequence.
+//! Reconstructs the catalog at any sequence number.
 //!
-//! A decision counts as made on the wrong catalogue only if two clocks say so, the service's and
-//! the broker's (see [`crate::moment`]). A service's clock may be wrong by any amount, and no clock
-//! shows how long a service was paused.
+//! A decision is reported as using the wrong catalog only if both the service's and the broker's clock indicate it
+//! (see [`crate::moment`]). A service's clock can be wrong by any amount, and no clock shows how long a service was
+//! paused.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -11,38 +11,35 @@ use domain::catalogue::Catalogue;
 
 use crate::moment::Moment;
 
-/// The number of events between two folds that are kept. Any other fold is made from the one before
-/// it.
+/// The number of events between saved folds. Any other fold is computed from the nearest earlier one.
 const CHECKPOINT_EVERY: usize = 64;
 
-/// The number of recent folds that are kept. Executions that ran together were decided on the same
-/// ones.
+/// The number of recent folds to cache. Concurrent executions tend to use the same ones.
 const RECENT_MAX: usize = 16;
 
-/// The number of events that are tried on each side of the time of a decision, if the decision does
-/// not name its catalogue. Few events are stored while it is made.
+/// The number of events to try on each side of a decision's time if the decision does not specify its catalog. Few
+/// events are stored while a decision is being made.
 const AROUND: usize = 16;
 
-/// The largest harmless difference between the times of two services: their clocks differ, and
-/// facts may be a second old.
+/// The tolerated difference between the timestamps of two services. Their clocks differ, and facts may be a second
+/// old.
 const SERVICES_APART_MS: u64 = 60_000;
 
-/// The largest harmless difference between the times that the broker stores with two messages. One
-/// server has one clock. The leaders of two streams may run on two servers, whose clocks are kept
-/// within seconds of each other, and a leader sets the time a little before the others have stored
-/// the message.
+/// The tolerated difference between the broker's timestamps on two messages. A single server has one clock, but the
+/// leaders of two streams may run on different servers, whose clocks are kept within seconds of each other. A
+/// leader also assigns the timestamp shortly before the replicas store the message.
 const LEADERS_APART_MS: u64 = 10_000;
 
-/// Every event of the catalogue, in memory: each service holds their fold as well.
+/// All catalog events, held in memory. Each service also holds their fold in memory.
 #[derive(Clone)]
 pub struct Past {
     events: Vec<Happened>,
-    /// The fold of the first `n * CHECKPOINT_EVERY` events.
+    /// Entry `n` is the fold of the first `n * CHECKPOINT_EVERY` events.
     checkpoints: Vec<Arc<Catalogue>>,
-    /// Recent folds, each with the number of its events.
+    /// Recent folds, each with its event count.
     recent: VecDeque<(usize, Arc<Catalogue>)>,
     end: u64,
-    /// The sequence of the first event that this binary cannot read.
+    /// The sequence of the first event that this binary cannot decode.
     unknown_from: Option<u64>,
 }
 
@@ -50,24 +47,26 @@ pub struct Past {
 struct Happened {
     sequence: u64,
     stored_at: Option<Timestamp>,
-    /// The latest times so far, so that they can be searched by time.
+    /// The running maximum of the timestamps, which allows a binary search by time.
     latest: Timestamp,
     latest_stored: Option<Timestamp>,
     recorded: Arc<Recorded>,
 }
 
-/// The reason why there is no fold for a decision.
+/// The reason why a decision's catalog is unavailable or implausible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NoCatalogue {
-    #[error("it was decided on catalogue {sequence}, and the catalogue ends at {end}")]
+    #[error("the decision used catalog {sequence}, but the catalog ends at {end}")]
     BeyondEnd { sequence: u64, end: u64 },
-    #[error("it was decided on a catalogue with an event that this binary cannot read, at {0}")]
+    #[error("the decision used a catalog with an event at {0} that this binary cannot decode")]
     Unknown(u64),
-    #[error("it was decided on catalogue {sequence}, and the event at {next} had long been stored")]
+    #[error(
+        "the decision used catalog {sequence}, but the event at {next} was stored long before the decision"
+    )]
     Outdated { sequence: u64, next: u64 },
-    #[error("it was decided on catalogue {sequence}, and an event before it on catalogue {least}")]
+    #[error("the decision used catalog {sequence}, but an earlier event used catalog {least}")]
     Backwards { sequence: u64, least: u64 },
-    #[error("it was decided on catalogue {sequence}, which was not stored until long after")]
+    #[error("the decision used catalog {sequence}, which was stored long after the decision")]
     Later { sequence: u64 },
 }
 
@@ -101,19 +100,18 @@ impl Past {
         }
     }
 
-    /// Notes that the catalogue reaches up to `sequence`. Messages that were not pushed have no
-    /// effect on decisions.
+    /// Records that the catalog extends to `sequence`. Messages that were not pushed do not affect decisions.
     pub fn ends(&mut self, sequence: u64) {
         self.end = self.end.max(sequence);
     }
 
-    /// Notes an event at `sequence` that cannot be read.
+    /// Records an undecodable event at `sequence`.
     pub fn unknown(&mut self, sequence: u64) {
         self.ends(sequence);
         self.unknown_from.get_or_insert(sequence);
     }
 
-    /// The fold of everything up to `sequence`.
+    /// Returns the fold of all events up to `sequence`.
     pub fn at(&mut self, sequence: u64) -> Result<Arc<Catalogue>, NoCatalogue> {
         if sequence > self.end {
             let end = self.end;
@@ -132,7 +130,7 @@ impl Past {
         Ok(fold)
     }
 
-    /// Checks that the catalogue that a decision names can have been the one at that time.
+    /// Checks that the catalog specified by a decision could have been current at that time.
     pub fn fits(&self, sequence: u64, moment: Moment) -> Result<(), NoCatalogue> {
         let Moment {
             decided_at,
@@ -161,18 +159,18 @@ impl Past {
         }
     }
 
-    /// The fold of all events.
+    /// Returns the fold of all events.
     pub fn latest(&mut self) -> Arc<Catalogue> {
         self.of(self.events.len())
     }
 
-    /// The possible numbers of events at that time, the likeliest first. That one is mostly right,
-    /// so the others are only computed on demand.
+    /// Returns the candidate event counts at that time, most likely first. The first is usually right, so the
+    /// others are computed lazily.
     pub fn around(&self, moment: Moment) -> impl Iterator<Item = usize> + use<> {
         let decided = self
             .events
             .partition_point(|event| event.latest <= moment.decided_at);
-        // The broker's time is better evidence than a clock that may be wrong by any amount.
+        // The broker's timestamp is more reliable than a service clock, which can be wrong by any amount.
         let stored = moment.stored_at.map(|at| {
             self.events
                 .partition_point(|event| event.latest_stored <= Some(at))
@@ -191,7 +189,7 @@ impl Past {
         std::iter::once(likeliest).chain(std::iter::once(()).flat_map(others))
     }
 
-    /// The fold of the first `count` events.
+    /// Returns the fold of the first `count` events.
     pub fn of(&mut self, count: usize) -> Arc<Catalogue> {
         if let Some((_, fold)) = self.recent.iter().find(|(known, _)| *known == count) {
             return Arc::clone(fold);
@@ -222,14 +220,14 @@ impl Past {
         fold
     }
 
-    /// The number of events in the last checkpoint that has at most `count`.
+    /// Returns the event count of the last checkpoint with at most `count` events.
     fn checkpointed(&self, count: usize) -> usize {
         let index = (count / CHECKPOINT_EVERY).min(self.checkpoints.len() - 1);
         index * CHECKPOINT_EVERY
     }
 }
 
-/// Numbers of events up to `end`, the nearest to the likely one first.
+/// Returns the event counts around `likely`, up to `end`, nearest first.
 fn nearest(likely: usize, end: usize) -> Vec<usize> {
     let range = likely.saturating_sub(AROUND)..=(likely + AROUND).min(end);
     let mut near: Vec<usize> = range.collect();
@@ -237,8 +235,8 @@ fn nearest(likely: usize, end: usize) -> Vec<usize> {
     near
 }
 
-/// True if one time is long after the other, by the broker's clock. Also true if a time is unknown,
-/// as in exports that do not have it.
+/// Returns true if `later` is long after `earlier` by the broker's clock. Also returns true if either time is
+/// unknown, as in older exports.
 fn long_after(later: Option<Timestamp>, earlier: Option<Timestamp>) -> bool {
     match (later, earlier) {
         (Some(later), Some(earlier)) => later.since_ms(earlier) > LEADERS_APART_MS,

@@ -1,5 +1,5 @@
-//! Reads what [`super::run`] wrote, message by message. An error names the line that is wrong, and
-//! not the line where it shows.
+//! Reads the output of [`super::run`], one message at a time. Errors identify the line that is actually wrong, not
+//! the line where the problem becomes visible.
 
 use std::{
     collections::BTreeMap,
@@ -23,16 +23,16 @@ pub enum FileError {
         #[source]
         source: io::Error,
     },
-    #[error("`{}` is not an export of the log: write one with `events export`", path.display())]
+    #[error("`{}` is not a log export: create one with `events export`", path.display())]
     NotAnExport { path: PathBuf },
-    #[error("line {line} of `{}` is wrong: {reason}", path.display())]
+    #[error("line {line} of `{}` is invalid: {reason}", path.display())]
     Line {
         path: PathBuf,
         line: u64,
         reason: BadLine,
     },
     #[error(
-        "`{}` is cut off: `{stream}` stops at {reached}, and was exported up to {end}",
+        "`{}` is truncated: `{stream}` stops at {reached}, but was exported up to {end}",
         path.display()
     )]
     CutOff {
@@ -47,43 +47,42 @@ pub enum FileError {
 pub enum BadLine {
     #[error(transparent)]
     Unread(UnreadLine),
-    #[error("the file ends in the middle of it: it was cut off there")]
+    #[error("the file is truncated in the middle of this line")]
     CutOff,
-    #[error("it is not as it was written: {0}")]
+    #[error("the line is corrupt: {0}")]
     Json(#[from] serde_json::Error),
     #[error(transparent)]
     Invalid(#[from] InvalidLine),
-    #[error("it says that it is number {found} of its stream, and is number {due}")]
+    #[error("the sequence number is {found}, expected {due}")]
     Sequence { found: u64, due: u64 },
-    #[error("number {found} of its stream stands after what comes later: it was moved or put in")]
+    #[error("sequence number {found} is out of order: the line was moved or inserted")]
     Order { found: u64 },
-    #[error("it says that it is of `{found}`, and its event belongs in `{due}`")]
+    #[error("the stream is `{found}`, but the event belongs in `{due}`")]
     Stream { found: String, due: String },
-    #[error("the catalogue stands before everything else: this line was moved")]
+    #[error("catalog events must come first: the line was moved")]
     CatalogueFirst,
     #[error(
-        "it is beyond number {end}, where its stream ends as the first line says: one of the two was changed \
-         or put in"
+        "the sequence number exceeds {end}, the end of the stream according to the header: the header or \
+         this line was modified or inserted"
     )]
     BeyondEnd { end: u64 },
 }
 
-/// A message of an export.
+/// A message from an export.
 pub struct Message {
     pub entry: Entry,
-    /// True if the message does not match its line's checksum. Exports of earlier releases have no
-    /// checksums.
+    /// True if the message does not match its line's checksum. Older exports have no checksums.
     pub is_changed: bool,
 }
 
-/// An export that is being read.
+/// A reader for an export file.
 pub struct Export {
     path: PathBuf,
     lines: Lines,
     pub header: Header,
     streams: StreamCount,
     reached: BTreeMap<StreamId, u64>,
-    /// The line after the current one. It shows which of two lines is in the wrong place.
+    /// One line of lookahead, used to determine which of two lines is out of place.
     ahead: Option<Result<Numbered, FileError>>,
 }
 
@@ -121,8 +120,7 @@ impl Export {
         Ok(export)
     }
 
-    /// The next message. At the end, the file must go as far as its first line says, and the result
-    /// is `None`.
+    /// Returns the next message, or `None` at the end. Fails if the file ends before the positions in its header.
     pub async fn next(&mut self) -> Result<Option<Message>, FileError> {
         let Some(current) = self.ahead.take() else {
             return self.is_whole().map(|()| None);
@@ -163,8 +161,7 @@ impl Export {
         }))
     }
 
-    /// The reason why a message is in the wrong place. Missing messages before it are no such
-    /// reason.
+    /// Returns the reason why a message is out of place, if it is. A gap before the message does not count.
     fn misplaced(&self, position: Position, subject: &str) -> Option<BadLine> {
         let Position { stream, sequence } = position;
         let due = self.streams.stream_of_subject(subject);
@@ -197,7 +194,7 @@ impl Export {
         (sequence > end).then_some(BadLine::BeyondEnd { end })
     }
 
-    /// The sequence of the next line, if that line is of the same stream.
+    /// Returns the sequence of the next line, if it belongs to the same stream.
     fn next_of(&self, stream: StreamId) -> Option<u64> {
         let next = self.ahead.as_ref()?.as_ref().ok()?;
         let position = next.message.entry.position;

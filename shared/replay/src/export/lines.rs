@@ -1,5 +1,5 @@
-//! The lines of a text file of any length, converted to UTF-8. An editor may have saved the file
-//! with a byte-order mark, in UTF-16, or with the line endings of Windows.
+//! Reads the lines of a text file of any size and converts them to UTF-8. An editor may have saved the file with a
+//! byte-order mark, in UTF-16, or with Windows line endings.
 
 use std::{io, path::Path};
 
@@ -9,22 +9,20 @@ use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, BufReader},
 };
 
-/// The longest line of an export: the largest payload that the log stores separately, in base64,
-/// with room for the rest of the line.
+/// The maximum line length: the largest separately stored payload in base64, plus room for the rest of the line.
 pub const LINE_BYTES_MAX: u64 = journal::object::OBJECT_BYTES_MAX as u64 / 3 * 4 + 1024 * 1024;
 
 pub struct Lines {
     reader: BufReader<File>,
     encoding: Encoding,
-    /// The number of lines that were read.
+    /// The number of lines read so far.
     pub number: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Encoding {
     Utf8,
-    /// `mark` is the byte-order mark. `is_low_first` is true if the lower byte of a unit comes
-    /// first.
+    /// `mark` is the byte-order mark. `is_low_first` is true for little-endian.
     Utf16 {
         mark: [u8; 2],
         is_low_first: bool,
@@ -33,9 +31,9 @@ enum Encoding {
 
 #[derive(Debug, thiserror::Error)]
 pub enum UnreadLine {
-    #[error("cannot read")]
+    #[error("cannot read the line")]
     Io(#[from] io::Error),
-    #[error("it is longer than {LINE_BYTES_MAX} bytes")]
+    #[error("the line is longer than {LINE_BYTES_MAX} bytes")]
     TooLong,
     #[error(transparent)]
     NotText(#[from] NotText),
@@ -44,7 +42,7 @@ pub enum UnreadLine {
 /// A line of the file, in UTF-8.
 pub struct Text {
     pub bytes: Vec<u8>,
-    /// True if the file ends before the line does.
+    /// True if the file ends without a line terminator after this line.
     pub is_last: bool,
 }
 
@@ -76,7 +74,7 @@ impl Lines {
         })
     }
 
-    /// The next line that is not blank, or `None` at the end of the file.
+    /// Returns the next non-blank line, or `None` at the end of the file.
     pub async fn next(&mut self) -> Result<Option<Text>, UnreadLine> {
         loop {
             let mut bytes = Vec::new();
@@ -95,8 +93,7 @@ impl Lines {
             }
             self.number += 1;
             if self.number == 1 && self.encoding == Encoding::Utf8 {
-                // UTF-16 without a byte-order mark is refused here: an encoding that is not named
-                // is not guessed.
+                // Reject UTF-16 without a byte-order mark instead of guessing the encoding.
                 text::decoded(&bytes)?;
             }
             let is_blank = bytes.iter().all(u8::is_ascii_whitespace);
@@ -109,7 +106,7 @@ impl Lines {
         }
     }
 
-    /// Reads up to a line ending, and returns whether there was one.
+    /// Reads up to a line terminator and returns whether one was found.
     async fn until(&mut self, bytes: &mut Vec<u8>) -> Result<bool, UnreadLine> {
         let left = LINE_BYTES_MAX.saturating_sub(bytes.len() as u64);
         let mut bounded = (&mut self.reader).take(left);
@@ -120,8 +117,8 @@ impl Lines {
         Ok(bytes.last() == Some(&b'\n'))
     }
 
-    /// Like [`Self::until`], for units of two bytes. A unit that only contains the byte of a line
-    /// ending is not a line ending.
+    /// Like [`Self::until`], for two-byte code units. A code unit that merely contains the newline byte is not a
+    /// line terminator.
     async fn until_wide(
         &mut self,
         bytes: &mut Vec<u8>,
