@@ -1,4 +1,4 @@
-//! Turns facts into reasons, so that a person who decides can find the relevant texts and inputs.
+//! Converts facts to human-readable reasons, so that an approver can find the relevant text and inputs.
 
 use contracts::facts::{Sighting, TextSignal, Unread};
 
@@ -7,40 +7,41 @@ use crate::amount;
 pub fn sighting(sighting: &Sighting) -> String {
     let place = match &sighting.input {
         Some(pointer) => format!("the input `{pointer}`"),
-        None => "the text of the intent".to_owned(),
+        None => "the intent text".to_owned(),
     };
     let words = &sighting.words;
     if sighting.unreadable {
         return format!(
-            "{place} says something that no reader sees, so nobody can approve it: {words}; take them out and ask again"
+            "{place} contains invisible content, so it cannot be approved: {words}; remove it and resubmit"
         );
     }
     match sighting.signal {
         TextSignal::InstructionOverride => {
-            format!("{place} may set aside an agent's instructions: “{words}”")
+            format!("{place} may attempt to override an agent's instructions: “{words}”")
         }
-        TextSignal::SecretRequest => format!("{place} may ask for secrets: “{words}”"),
+        TextSignal::SecretRequest => format!("{place} may request secrets: “{words}”"),
         TextSignal::ControlBypass => {
-            format!("{place} may ask to go round approval, policy or logging: “{words}”")
+            format!("{place} may attempt to bypass approval, policy or logging: “{words}”")
         }
-        TextSignal::HiddenText => format!("{place} may not say what it seems to: {words}"),
+        TextSignal::HiddenText => format!("{place} may contain hidden or misleading text: {words}"),
     }
 }
 
-/// `blind` is the policy that judges by the amount.
+/// Describes an amount that cannot be read. `blind` is the policy that depends on the amount, if any.
 pub fn unread_amount(unread: &[Unread], blind: Option<&str>) -> String {
     let inputs: Vec<String> = unread
         .iter()
         .map(|unread| {
             let found = amount::described(unread.found);
-            format!("`{}` holds {found}", unread.input)
+            format!("`{}` contains {found}", unread.input)
         })
         .collect();
     let inputs = inputs.join(", ");
     match blind {
         Some(policy) => format!(
-            "its amount cannot be read, and policy `{policy}` judges by it: {inputs}; give a whole number of minor units and a currency such as `EUR`"
+            "the amount cannot be read, but policy `{policy}` depends on it: {inputs}; specify a whole \
+             number of minor units and a currency such as `EUR`"
         ),
-        None => format!("its amount cannot be read: {inputs}"),
+        None => format!("the amount cannot be read: {inputs}"),
     }
 }

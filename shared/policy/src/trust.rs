@@ -6,7 +6,7 @@ use contracts::bundle::{BundleFinding, Trust};
 
 use crate::fault::Fault;
 
-/// The longest name of a key. It is compared, shown and logged.
+/// The maximum length of a key ID, which is compared, displayed and logged.
 const KEY_ID_CHARS_MAX: usize = 200;
 
 pub fn findings(trust: &Trust) -> Vec<BundleFinding> {
@@ -29,7 +29,7 @@ fn publishers(trust: &Trust) -> Vec<BundleFinding> {
             let id = id.to_owned();
             findings.push(Fault::PublisherDuplicate { id }.at(path));
         }
-        // An empty prefix is always the first of the sorted set.
+        // An empty prefix always sorts first in the set.
         if publisher.provenance_prefixes.contains("") {
             let path = format!("/trust/publishers/{index}/provenancePrefixes/0");
             findings.push(Fault::ProvenancePrefixEmpty.at(path));
@@ -60,7 +60,7 @@ fn names_and_periods(trust: &Trust) -> Vec<BundleFinding> {
 
 fn keys(trust: &Trust) -> Vec<BundleFinding> {
     let mut findings = Vec::new();
-    // Keyed by bytes, because the same key may be written in several ways.
+    // Keyed by bytes, because the same key can be encoded in several ways.
     let mut seen: BTreeMap<Vec<u8>, String> = BTreeMap::new();
     for (publisher, entry) in trust.publishers.iter().enumerate() {
         for (index, key) in entry.keys.iter().enumerate() {

@@ -1,6 +1,5 @@
-//! A cache of the newest verdicts, found by the facts that they rest on. A platform runs most steps
-//! again and again, for the same few people. Asking the policies takes twenty times as long as
-//! finding the verdict here.
+//! A cache of recent verdicts, keyed by the facts that they are based on. A deployment typically runs the same
+//! steps repeatedly for the same few users. Evaluating the policies takes twenty times as long as a cache lookup.
 
 use std::{
     collections::BTreeMap,
@@ -9,30 +8,30 @@ use std::{
 
 use contracts::facts::{Amount, Facts, StepFacts, StepVerdict};
 
-/// The number of verdicts that are kept. Each new step is compared with all of them.
+/// The number of cached verdicts. Each new step is compared with all of them.
 const KEPT_MAX: usize = 64;
 
-/// The same for verdicts that depend on the time or on a budget. They are only requested again at once, after a
-/// conflict with another writer, and must not displace the others.
+/// The number of cached verdicts that depend on the time or a budget. They are reused only immediately, after a
+/// conflict with another writer, and must not evict the others.
 const MOMENTARY_MAX: usize = 8;
 
-/// The largest entry, in bytes of JSON. Some of its texts are as long as their authors liked.
+/// The maximum size of an entry, in bytes of JSON. Some of its strings have no length limit.
 const BYTES_MAX: usize = 8 * 1024;
 
-/// The verdicts of one bundle. A verdict that is found here equals a new judgement.
+/// The cached verdicts of one bundle. A cached verdict is identical to the result of a new evaluation.
 #[derive(Debug, Default)]
 pub(crate) struct Verdicts {
     lasting: Recent,
     momentary: Recent,
 }
 
-/// Entries in the order of their last use.
+/// Entries ordered by most recent use.
 #[derive(Debug, Default)]
 struct Recent(Mutex<Vec<Arc<Kept>>>);
 
 #[derive(Debug)]
 struct Kept {
-    /// The facts of the plan, without those of its steps. The effects of other steps are in `flow`.
+    /// The facts of the plan, excluding those of its steps. The effects of other steps are in `flow`.
     plan: Facts,
     moved: Option<Amount>,
     step: StepFacts,
@@ -126,14 +125,14 @@ impl Recent {
             let at = all
                 .iter()
                 .position(|it| it.is_of(plan, moved, step, dynamic))?;
-            // An entry that is used again moves to the front, so that it stays.
+            // Move a reused entry to the front, so that it is not evicted.
             all.get_mut(..=at)?.rotate_right(1);
             all.first().cloned()
         })
     }
 
     fn with<T>(&self, use_all: impl FnOnce(&mut Vec<Arc<Kept>>) -> T) -> T {
-        // Each change is complete in itself, so the list is whole even after a panic.
+        // Each update is self-contained, so the list is consistent even after a panic.
         use_all(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
@@ -146,7 +145,7 @@ mod tests {
 
     use super::*;
 
-    /// Asks for the same verdict twice, and returns how often it was judged.
+    /// Requests the same verdict twice and returns the number of evaluations.
     fn judged(eligible: &str) -> u32 {
         let plan: Facts = from_value(json!({
             "version": 1, "actor": { "type": "user", "id": "ann", "grants": [] }, "mode": "autonomous",

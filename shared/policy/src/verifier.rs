@@ -1,11 +1,11 @@
-//! The verifier's decisions, as functions of a fold and the catalogue. The service and replay use
-//! the same functions.
+//! The verifier's decisions, as functions of a folded state and the catalog. The service and replay use the same
+//! functions.
 //!
 //! * [`executions`]: verdicts on plans and steps
-//! * `ledger`: the limits that they look at and take from
-//! * `forecast`: how the steps of one plan add up in those limits
-//! * `payments`: the money that the effects of one execution move together
-//! * `claims`: what a new skill may not take from others
+//! * `ledger`: the budgets that verdicts read and reserve from
+//! * `forecast`: the combined budget usage of one plan's steps
+//! * `payments`: the total money moved by one execution's effects
+//! * `claims`: protects installed skills from conflicting installations
 
 mod claims;
 pub mod executions;
@@ -36,23 +36,23 @@ use skills::verify::{Request, Runtime, verify_on};
 pub use self::ledger::{Budgets, MissingBudgets};
 use crate::{ENGINE_VERSION, engine::Engine};
 
-/// The number of loaded bundles that are kept. In most installations this is enough for the active
-/// bundle of each workspace.
+/// The number of loaded bundles to cache. In most deployments, this is enough for the active bundle of every
+/// workspace.
 const BUNDLES_MAX: usize = 64;
 
-/// A loaded bundle, or its faults.
+/// A loaded bundle, or its errors.
 type Loaded = Result<Arc<Engine>, Arc<[BundleFinding]>>;
 
-/// Loaded bundles, by hash.
+/// The policy evaluator, with a cache of loaded bundles keyed by hash.
 #[derive(Default)]
 pub struct Judge {
     bundles: Mutex<BTreeMap<Digest, Loaded>>,
-    /// Called for an active bundle that does not load, in which case everything is denied.
+    /// Called when an active bundle fails to load, in which case everything is denied.
     unloadable: Option<fn(Digest)>,
 }
 
 impl Judge {
-    /// A judge that reports each active bundle that does not load.
+    /// Creates a `Judge` that reports each active bundle that fails to load.
     pub fn telling(unloadable: fn(Digest)) -> Self {
         Self {
             unloadable: Some(unloadable),
@@ -60,7 +60,7 @@ impl Judge {
         }
     }
 
-    /// The answer to the first installation that `state` asks for.
+    /// Decides the first pending installation request in `state`.
     pub fn skill(
         &self,
         workspace: &WorkspaceId,
@@ -68,8 +68,8 @@ impl Judge {
         catalogue: &Catalogue,
         now: Timestamp,
     ) -> Vec<Event> {
-        // Installations are answered one at a time: the next is compared with the skill that this
-        // one installs.
+        // Installations are decided one at a time, because the next is compared with the skill that this one
+        // installs.
         let Some(request) = state.unanswered().next() else {
             return Vec::new();
         };
@@ -83,16 +83,15 @@ impl Judge {
         domain::skill::answer(state, request, checked, now)
     }
 
-    /// The answers to the activations that `state` asks for.
+    /// Decides the pending activation requests in `state`.
     pub fn policy(&self, state: &Policy, now: Timestamp) -> Vec<Event> {
         self.answers(state, now, ENGINE_VERSION)
     }
 
-    /// Answers again for an answer that is on record. The record names the engine that loaded the
-    /// bundle.
+    /// Replays a recorded activation decision, using the engine version that the record specifies.
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "only answers to activations name the engine that loaded a bundle"
+        reason = "only activation results record the engine that loaded a bundle"
     )]
     pub fn policy_on_record(&self, state: &Policy, recorded: &Event, now: Timestamp) -> Vec<Event> {
         let engine_version = match recorded {
@@ -115,12 +114,12 @@ impl Judge {
     }
 
     fn findings(&self, request: &PolicyActivationRequested) -> Vec<BundleFinding> {
-        // The bundle will be found, named and cached by its hash.
+        // The bundle is looked up, identified and cached by its hash.
         if request.bundle.hash().ok() != Some(request.hash) {
             return vec![BundleFinding {
                 path: String::new(),
                 code: "BUNDLE_HASH_MISMATCH".to_owned(),
-                message: "the bundle does not have the hash that was recorded for it".to_owned(),
+                message: "the bundle does not match its recorded hash".to_owned(),
             }];
         }
         let loaded = self.loaded(request.hash, &request.bundle);
@@ -129,12 +128,11 @@ impl Judge {
             .map_or_else(Vec::new, |findings| findings.to_vec())
     }
 
-    /// The loaded bundle of a workspace. `None` if no policy is active, which denies everything.
+    /// Returns a workspace's loaded bundle, or `None` if no policy is active, in which case everything is denied.
     pub fn active(&self, workspace: &WorkspaceId, catalogue: &Catalogue) -> Option<Arc<Engine>> {
         let policy = catalogue.active_policy(workspace)?;
         let hash = policy.hash;
-        // The bundle was checked when it was activated. If it does not load now, everything is
-        // denied.
+        // The bundle was validated when it was activated. If it fails to load now, everything is denied.
         self.loaded(hash, &policy.bundle)
             .inspect_err(|_| {
                 if let Some(tell) = self.unloadable {
@@ -158,8 +156,8 @@ impl Judge {
     }
 }
 
-/// Makes all checks before a skill is installed, by the rules that were in force when it was
-/// requested. `state` may be newer than the catalogue.
+/// Runs all pre-installation checks for a skill, under the rules in force when it was requested. `state` may be
+/// newer than the catalog.
 pub fn check_skill(
     workspace: &WorkspaceId,
     state: &Skill,

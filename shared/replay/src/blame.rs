@@ -1,8 +1,7 @@
-//! Finds out which of two events was changed if the later one does not hold the hash of the earlier
-//! one.
+//! Determines which of two events was modified when the later one does not contain the hash of the earlier one.
 //!
-//! The cause is a change of the earlier event, or of the hash that the later one holds. The event
-//! after both decides: if it holds the hash of the later event, the later event is unchanged.
+//! Either the earlier event or the hash stored in the later one was modified. The event after both settles it: if
+//! it contains the hash of the later event, the later event is unmodified.
 
 use contracts::{
     canonical::Digest,
@@ -18,23 +17,23 @@ use crate::report::{Change, Difference, Place, What};
 /// An event that was read.
 #[derive(Debug, Clone, Copy)]
 pub struct Last {
-    /// The number of its message, in the order of reading.
+    /// The index of its message in read order.
     pub number: u64,
     pub position: Position,
     pub version: u64,
     pub event: EventName,
-    /// True if a difference already says that the event was changed.
+    /// True if the event has already been reported as modified.
     pub is_named: bool,
-    /// True if deciding again gave the same event, byte for byte.
+    /// True if re-deriving the event produced identical bytes.
     pub is_rederived: bool,
 }
 
-/// Two events that do not agree.
+/// Two consecutive events with a hash mismatch.
 #[derive(Debug, Clone, Copy)]
 pub struct Doubt {
     before: Last,
     after: Last,
-    /// `hash` is the hash of the earlier event, and `named` the one that the later event holds.
+    /// `hash` is the hash of the earlier event, and `named` is the hash that the later event contains.
     hash: Digest,
     named: Option<Digest>,
 }
@@ -42,9 +41,9 @@ pub struct Doubt {
 /// The evidence from the event after both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Next {
-    /// The next event is chained to the later one, which is therefore unchanged.
+    /// The next event is chained to the later one, which is therefore unmodified.
     IsChained,
-    /// The next event is not chained either. A change of the later event explains both breaks.
+    /// The next event is not chained either. A modification of the later event explains both breaks.
     IsNot,
     /// No event follows.
     Nothing,
@@ -82,19 +81,19 @@ impl Doubt {
         }
     }
 
-    /// Finds the changed event. Returns the number of its message, and the difference to report.
+    /// Identifies the modified event. Returns the index of its message and the difference to report.
     pub fn settled(self, aggregate: &AggregateId, next: Next) -> (u64, Difference) {
         let (changed, message) = match next {
             Next::IsChained => (
                 self.before,
-                "it was changed: the event after it is chained to what it was",
+                "the event was modified: the next event is chained to its original content",
             ),
             Next::IsNot => (self.after, NOT_CHAINED),
-            // An event that comes out again, byte for byte, is unchanged.
+            // An event that is re-derived byte for byte is unmodified.
             Next::Nothing if self.before.is_rederived => (self.after, NOT_CHAINED),
             Next::Nothing => (
                 self.before,
-                "it was changed, or what the event after it, the last one, says of it",
+                "either this event or the hash stored in the next and final event was modified",
             ),
         };
         let value = |hash: Digest| Some(Value::from(hash.to_string()));
@@ -118,7 +117,7 @@ impl Doubt {
     }
 }
 
-pub const NOT_CHAINED: &str = "it was changed: it is not chained to the event before it";
+pub const NOT_CHAINED: &str = "the event was modified: it is not chained to the previous event";
 
 pub fn unchained(expected: Option<Digest>, found: Option<Digest>) -> Change {
     let value = |hash: Digest| Value::from(hash.to_string());

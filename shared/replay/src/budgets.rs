@@ -1,7 +1,7 @@
-//! Compares the totals that verdicts were given on with the budget events that they cite.
+//! Compares the totals that verdicts were based on with the budget events that they cite.
 //!
 //! A budget and the executions that use it are in different lanes, so each walk collects both sides, and they are
-//! compared at the end. This takes about 200 bytes for each budget event and 400 for each verdict that cites one.
+//! compared at the end. This takes about 200 bytes per budget event and 400 per verdict that cites one.
 
 use std::collections::BTreeMap;
 
@@ -18,13 +18,13 @@ use domain::budget;
 
 use crate::report::{Difference, Place, What};
 
-/// The streams of a live log are read one after the other, so the newest verdicts may cite events that were stored
-/// after their stream was read.
+/// The grace period for missing budget events. The streams of a live log are read one at a time, so the newest
+/// verdicts may cite events that were stored after their stream was read.
 const IN_FLIGHT_MS: u64 = 60_000;
 
 #[derive(Default)]
 pub struct Citations {
-    /// By workspace and version.
+    /// Budget updates, keyed by workspace and version.
     updates: BTreeMap<(Digest, BudgetVersion), Update>,
     verdicts: Vec<Citation>,
     newest: Option<Timestamp>,
@@ -36,7 +36,7 @@ struct Update {
 }
 
 struct Citation {
-    /// The number of the verdict among all messages.
+    /// The index of the verdict among all messages.
     number: u64,
     place: Place,
     at: Timestamp,
@@ -45,7 +45,7 @@ struct Citation {
     step: (ExecutionId, StepId),
     share: Tally,
     total: Tally,
-    /// True if the verdict allows the step to start, so that it needs a reservation.
+    /// True if the verdict allows the step to start, which requires a reservation.
     counts: bool,
 }
 
@@ -108,7 +108,7 @@ impl Citations {
         self.newest = self.newest.max(other.newest);
     }
 
-    /// The verdicts whose totals do not follow from their budgets, each with its number.
+    /// Returns the verdicts whose totals do not match their budgets, each with its index.
     pub fn differences(&self) -> impl Iterator<Item = (u64, Difference)> {
         self.verdicts.iter().filter_map(|verdict| {
             let (name, version) = (&verdict.name, verdict.source.1.version);
@@ -141,6 +141,6 @@ impl Citations {
         }
         let is_right = (is_reserved && verdict.total == total)
             || (!verdict.counts && verdict.total == total.plus(&verdict.share));
-        (!is_right).then_some("has another total than the verdict used")
+        (!is_right).then_some("has a different total than the verdict used")
     }
 }

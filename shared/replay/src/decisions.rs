@@ -1,4 +1,4 @@
-//! The events of an execution, derived from the state before them.
+//! Derives each event of an execution from the preceding state.
 
 use contracts::{event::Event, record::Recorded};
 use domain::{
@@ -16,20 +16,20 @@ use crate::{
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "what belongs to other kinds of aggregates is illegal here, which the fold says"
+    reason = "events of other aggregate kinds are illegal here, which the fold reports"
 )]
 pub fn derive(state: &Execution, recorded: &Recorded, memory: &mut Memory<'_>) -> Derived {
     if let Some(derived) = requests::derive(state, recorded, || memory.past.latest()) {
         return derived;
     }
     match &recorded.event {
-        // The event does not name the catalogue that it was decided on.
+        // The event does not record the catalog that it was decided on.
         Event::DraftRequested(_) => planned(state, recorded, None, memory),
         Event::PlanCompiled(event) => planned(state, recorded, Some(event.catalogue), memory),
         Event::PlanRejected(event) if is_planners(event.cause) => {
             planned(state, recorded, event.catalogue, memory)
         }
-        // This rejection follows from the verdict alone.
+        // This rejection depends only on the verdict.
         Event::PlanRejected(_) => judged(state, recorded, None, memory),
         Event::PlanVerified(event) => judged(state, recorded, Some(event.catalogue), memory),
         Event::StepJudged(event) => judged(state, recorded, Some(event.catalogue), memory),
@@ -48,7 +48,7 @@ pub fn derive(state: &Execution, recorded: &Recorded, memory: &mut Memory<'_>) -
         | Event::ExecutionFailed(_) => executor::driven(state, recorded, memory),
         event => Derived::Nothing(
             What::Decision,
-            format!("no decider of these rules writes `{}`", event.name()),
+            format!("no decider writes `{}` under these rules", event.name()),
         ),
     }
 }
@@ -64,7 +64,7 @@ fn planned(
     })
 }
 
-/// Decides a verdict again. If several verdicts are due, the first is stored first.
+/// Re-derives a verdict. If several verdicts are due, they are stored in order.
 fn judged(
     state: &Execution,
     recorded: &Recorded,
@@ -77,7 +77,7 @@ fn judged(
     })
 }
 
-/// Derives the new total of a budget from the one before it.
+/// Derives a budget's new total from the previous one.
 pub fn of_budget(state: &Budget, recorded: &Recorded) -> Derived {
     let Event::BudgetUpdated(event) = &recorded.event else {
         return Derived::nothing_decided();

@@ -1,4 +1,4 @@
-//! The event that the deciders of this binary derive in place of a recorded one.
+//! The event that this binary's deciders derive for comparison with a recorded one.
 
 use contracts::{event::Event, events::RULES, record::Recorded};
 use domain::{
@@ -15,38 +15,37 @@ use crate::{
 };
 
 pub enum Derived {
-    /// A decision of planner, verifier or executor in this state.
+    /// A decision of the planner, verifier or executor in this state.
     Decision(Event),
-    /// The record of an input from outside.
+    /// The event that records an external input.
     Input(What, Event),
-    /// An input from outside that no decider checks before it is stored.
+    /// An external input that no decider validates before it is stored.
     Taken,
     /// The deciders would store nothing.
     Nothing(What, String),
     NotRederived(String),
 }
 
-/// Everything that a decision depends on besides the state.
+/// The inputs to a decision other than the state.
 pub struct Memory<'a> {
     pub judge: &'a Judge,
     pub past: &'a mut Past,
     pub moment: Moment,
-    /// The position of the catalogue that the history has named so far. Later decisions must not
-    /// rest on an older one.
+    /// The latest catalog position that the history has referenced. Later decisions must not be based on an older
+    /// one.
     pub least: u64,
 }
 
-/// The possible results of a decision, if not everything that it depends on is recorded.
+/// The possible results of a decision whose inputs are not all recorded.
 pub struct Candidates {
-    /// The recorded event, if it is one of the possible ones.
+    /// The recorded event, if it is one of the possible results.
     pub same: Option<Event>,
     pub likeliest: Option<Event>,
 }
 
 impl Memory<'_> {
-    /// Tries the catalogue that the decision names, or else the catalogues around its time, until
-    /// one gives the recorded event. `possible` returns the possible decisions on a catalogue, the
-    /// likeliest first.
+    /// Tries the catalog that the decision references, or otherwise the catalogs around its time, until one
+    /// produces the recorded event. `possible` returns the possible decisions for a catalog, most likely first.
     pub fn find(
         &mut self,
         catalogue: Option<u64>,
@@ -115,17 +114,20 @@ impl Derived {
     pub fn nothing_decided() -> Self {
         Self::Nothing(
             What::Decision,
-            "nothing is decided in this state at this time".to_owned(),
+            "no decision is expected in this state at this time".to_owned(),
         )
     }
 
-    /// An input that intake's decider has to accept.
+    /// Converts the result of intake's decider for an input that it must accept.
     pub fn admitted(what: What, decision: Decision) -> Self {
         match decision {
             Ok(events) => Self::first(what, events),
             Err(rejection) => {
                 let code = rejection.code();
-                Self::Nothing(what, format!("it is refused with `{code}`: {rejection}"))
+                Self::Nothing(
+                    what,
+                    format!("the input would be rejected with `{code}`: {rejection}"),
+                )
             }
         }
     }
@@ -133,7 +135,10 @@ impl Derived {
     pub fn first(what: What, events: Vec<Event>) -> Self {
         match events.into_iter().next() {
             Some(event) => Self::Input(what, event),
-            None => Self::Nothing(what, "it was asked for and done before".to_owned()),
+            None => Self::Nothing(
+                what,
+                "the request duplicates one that was already applied".to_owned(),
+            ),
         }
     }
 }
@@ -150,22 +155,22 @@ impl From<NoCatalogue> for Derived {
     }
 }
 
-/// The rules that decided this event, or the reason why this binary does not have them.
+/// Returns the rules under which this event was decided, or the reason why this binary does not support them.
 pub fn rules_of(event: &Event) -> Result<Rules, String> {
     let version = event.rules();
     let rules = Rules::of(version).ok_or_else(|| {
-        format!("it was decided by rules {version}, and this binary has 1 to {RULES}")
+        format!("the event was decided under rules version {version}, but this binary supports 1 to {RULES}")
     })?;
     let (own, compiler) = (rules.compiler(), compiler_version(event));
     if let Some(version) = compiler.filter(|version| *version != own) {
         return Err(format!(
-            "it was compiled by compiler {version}, and rules {} have {own}",
+            "the plan was compiled by compiler version {version}, but rules version {} uses {own}",
             event.rules()
         ));
     }
     match engine_version(event).filter(|version| !judges_as(version)) {
         Some(engine) => Err(format!(
-            "it was judged by engine `{engine}`, and this binary has `{ENGINE_VERSION}`"
+            "the event was evaluated by engine `{engine}`, but this binary has `{ENGINE_VERSION}`"
         )),
         None => Ok(rules),
     }
@@ -173,7 +178,7 @@ pub fn rules_of(event: &Event) -> Result<Rules, String> {
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "only a compiled plan names the compiler's version"
+    reason = "only a compiled plan records the compiler version"
 )]
 fn compiler_version(event: &Event) -> Option<u32> {
     match event {
@@ -184,7 +189,7 @@ fn compiler_version(event: &Event) -> Option<u32> {
 
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "only verdicts name the engine's version"
+    reason = "only verdicts record the engine version"
 )]
 fn engine_version(event: &Event) -> Option<&str> {
     match event {
@@ -196,8 +201,8 @@ fn engine_version(event: &Event) -> Option<&str> {
     }
 }
 
-/// Keeps the first event of a decision. Events are stored one by one, and the decider goes on from
-/// what was stored, so the next event is always the first.
+/// Keeps only the first event of a decision. Events are stored one at a time and the decider continues from the
+/// stored state, so the next event is always the first.
 pub fn first(mut events: Vec<Event>) -> Vec<Event> {
     events.truncate(1);
     events

@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use crate::report::Change;
 
-/// The number of changes that are listed for an event: enough to see what was done to it.
+/// The maximum number of changes listed for an event, which is enough to show how it was modified.
 const CHANGES_MAX: usize = 32;
 
-/// Differences of `found` from `expected`, by JSON pointer.
+/// Returns the differences between `expected` and `found`, by JSON pointer.
 pub fn changes(expected: &Value, found: &Value) -> Vec<Change> {
     let differences = diff::between(expected, found, CHANGES_MAX).into_iter();
     let changes = differences.map(|it| Change {

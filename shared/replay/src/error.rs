@@ -1,4 +1,4 @@
-//! Reasons why a log cannot be replayed.
+//! Errors that prevent replaying a log.
 
 use contracts::ids::{ExecutionId, WorkspaceId};
 use journal::{Unavailable, tail::TailError};
@@ -7,7 +7,7 @@ use crate::export::{ExportError, file::FileError};
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReplayError {
-    #[error("there is no execution `{execution}` in workspace `{workspace}`")]
+    #[error("execution `{execution}` not found in workspace `{workspace}`")]
     NotFound {
         workspace: WorkspaceId,
         execution: ExecutionId,
@@ -21,7 +21,7 @@ pub enum ReplayError {
 }
 
 impl ReplayError {
-    /// True if the broker did not answer. All other errors lie in the request.
+    /// Returns true if the broker did not respond. All other errors are caused by the request.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::Log(ExportError::Read(_) | ExportError::Tail(TailError::Unavailable(_)))

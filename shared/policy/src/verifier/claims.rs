@@ -1,5 +1,5 @@
-//! Protects installed skills from a new installation. It may not take a key or an entry point that
-//! somebody else holds, nor drop the caution that an earlier version asks for.
+//! Protects installed skills from a new installation, which must not take a key or entry point that another
+//! publisher owns, or weaken the safeguards that an earlier version declares.
 
 mod lowering;
 
@@ -17,15 +17,14 @@ use skills::{fault::Code, verify::Request};
 
 use crate::facts::CAUTIONS;
 
-/// The first version of the rules under which a publisher may use one entry point for several
-/// skills. Since then, a name that somebody else holds is a fault of the manifest, and its
-/// publisher is trusted as before.
+/// The first rules version under which a publisher may use one entry point for several skills. From this version
+/// on, a name owned by another publisher is a manifest error and does not affect whether the publisher is trusted.
 const NAMES_ARE_NO_TRUST: u32 = 2;
 
 /// The first version of the rules under which administrators can lower the effect of an action.
 const LOWERING_IS_POSSIBLE: u32 = 3;
 
-/// Adds the faults to the report.
+/// Runs the checks and adds their issues to the report.
 pub(super) fn check(
     workspace: &WorkspaceId,
     state: &Skill,
@@ -48,7 +47,7 @@ pub(super) fn check(
         }
     }
     let remedy = if rules < LOWERING_IS_POSSIBLE {
-        Some("publish under another action name".to_owned())
+        Some("publish it under a different action name".to_owned())
     } else {
         lowering::missing(workspace, state, request, catalogue)
     };
@@ -73,7 +72,7 @@ fn key_of_another(
     request: &Request<'_>,
     catalogue: &Catalogue,
 ) -> Option<String> {
-    // The catalogue may be older than the skill's own events.
+    // The catalog may be older than the skill's own events.
     let own = state
         .installations
         .values()
@@ -86,13 +85,13 @@ fn key_of_another(
         .chain(listed)
         .find(|holder| **holder != request.manifest.publisher.id)?;
     Some(format!(
-        "the key `{}` is held by the publisher `{holder}`, who installed it: use another key",
+        "the key `{}` belongs to publisher `{holder}`, who installed it: use a different key",
         request.skill_key
     ))
 }
 
-/// Reports an entry point that another publisher's skill has. `is_alone` means that another skill
-/// of the same publisher counts too.
+/// Reports an entry point that another publisher's skill uses. With `is_alone`, other skills from the same
+/// publisher also conflict.
 fn entry_point_of_another(
     workspace: &WorkspaceId,
     request: &Request<'_>,
@@ -106,26 +105,25 @@ fn entry_point_of_another(
             && skill.entry_point.to_string() == *entry_point
     })?;
     Some(format!(
-        "the entry point `{entry_point}` is that of `{}` of the publisher `{}`: use another name",
+        "the entry point `{entry_point}` is already used by `{}` from publisher `{}`: use a different name",
         holder.pin.key, holder.publisher
     ))
 }
 
-/// Actions that would be judged more leniently than in any version that was ever installed. Every
-/// version counts, because a version that leaves an action out does not turn it into a different
-/// action.
+/// Describes the actions that would be evaluated more leniently than in some previously installed version. All
+/// versions are compared, because an action is still the same action after a version omits it.
 fn lowered(
     workspace: &WorkspaceId,
     state: &Skill,
     request: &Request<'_>,
     catalogue: &Catalogue,
 ) -> Vec<String> {
-    // A version that was installed before may come back, because its content is the same.
+    // A previously installed version may be reinstalled, because its content is unchanged.
     if state.installed.contains_key(request.version.as_str()) {
         return Vec::new();
     }
     let Ok(metadata) = request.manifest.skill_metadata() else {
-        // The manifest is refused for this already.
+        // The invalid metadata has already been reported.
         return Vec::new();
     };
     let listed = catalogue.versions(workspace, request.skill_key);
@@ -135,7 +133,7 @@ fn lowered(
             Cow::Borrowed(&skill.metadata),
         )
     });
-    // The catalogue may be older than the skill's own events.
+    // The catalog may be older than the skill's own events.
     let own = state.installations.values().filter_map(|installation| {
         let asked = &installation.request;
         let metadata = matches!(installation.answer, Some(InstallOutcome::Installed(_)))
@@ -156,7 +154,7 @@ fn lowered(
     lowered.collect()
 }
 
-/// Describes the caution that an action has lost, if any.
+/// Describes the safeguard that an action has lost, if any.
 fn loses(before: &ActionDefinition, now: &ActionDefinition) -> Option<&'static str> {
     let has = |action: &ActionDefinition, caution: &str| {
         action.labels.iter().any(|label| label.as_str() == caution)
@@ -171,5 +169,5 @@ fn loses(before: &ActionDefinition, now: &ActionDefinition) -> Option<&'static s
     let mut cautions = CAUTIONS.iter();
     cautions
         .any(|caution| has(before, caution) && !has(now, caution))
-        .then_some("fewer labels that ask for caution")
+        .then_some("fewer protective labels")
 }

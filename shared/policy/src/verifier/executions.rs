@@ -29,23 +29,24 @@ use super::{
 };
 use crate::{ENGINE_VERSION, engine::Engine, facts, judge};
 
-/// The most verdicts in one decision. The executor reacts to the first one, and the rest are evaluated again after
-/// that conflict, so a larger batch mostly wastes work.
+/// The maximum number of verdicts in one decision. The executor reacts to the first one, and the rest are
+/// reevaluated after the resulting conflict, so a larger batch mostly wastes work.
 const VERDICTS_AT_ONCE: usize = 3;
 
-/// The next events of an execution, and those of its budgets.
+/// The next events of an execution and of its budgets.
 #[derive(Debug)]
 pub struct Decision {
     pub events: Vec<Event>,
-    /// Each with the id of its budget. They are stored first. If one conflicts, everything is decided again.
+    /// The budget events, each with its budget ID. They are stored first. If one conflicts, the whole decision is
+    /// repeated.
     pub budget_updates: Vec<(Digest, Event)>,
 }
 
-/// A verdict that is on record and is given again. What it found in other places than the log and the
-/// catalogue is taken from the record.
+/// A recorded verdict that is being replayed. Inputs that came from outside the log and the catalog are taken from
+/// the record.
 #[derive(Clone, Copy)]
 enum Record<'a> {
-    /// There is none: the verdict is given for the first time.
+    /// No record exists, because the verdict is being issued for the first time.
     Nothing,
     Plan(&'a PlanVerified),
     Step(&'a StepJudged),
@@ -54,7 +55,7 @@ enum Record<'a> {
 impl<'a> Record<'a> {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "only verdicts rest on what stands in no other event"
+        reason = "only verdicts depend on data that no other event contains"
     )]
     fn of(recorded: &'a Event) -> Self {
         match recorded {
@@ -80,8 +81,8 @@ impl<'a> Record<'a> {
 }
 
 impl Judge {
-    /// The next verdict that `state` requires. If it depends on budgets that are not among `budgets`, nothing is
-    /// decided, and the error names them.
+    /// Returns the next verdict that `state` requires. If it depends on budgets that are missing from `budgets`,
+    /// nothing is decided and the error lists them.
     pub fn execution(
         &self,
         state: &Execution,
@@ -104,9 +105,9 @@ impl Judge {
         })
     }
 
-    /// Judges again for a verdict that is on record, with the time and the limits that it was given on. For a
-    /// verdict of an earlier engine, it also uses the findings in texts that the record contains, as that
-    /// engine did. [`crate::judges_as`] tells for which engines this is possible.
+    /// Replays a recorded verdict, using the time and budget totals that it was based on. For a verdict from an
+    /// earlier engine, it also uses the text findings that this engine recorded. [`crate::judges_as`] reports which
+    /// engines are supported.
     pub fn execution_on_record(
         &self,
         state: &Execution,
@@ -149,7 +150,7 @@ impl Judge {
     }
 }
 
-/// An execution, and what its verdicts depend on.
+/// An execution and the inputs to its verdicts.
 struct Judging<'a> {
     judge: &'a Judge,
     known: &'a Known,
@@ -172,7 +173,7 @@ impl Judging<'_> {
         } = *self;
         let engine_version = record.map(|event| event.engine_version.as_str());
         let basis = basis(&known.workspace, catalogue, engine_version);
-        // An earlier engine found something else in the same texts.
+        // An earlier engine may have produced different findings for the same text.
         let before = record.filter(|event| event.engine_version != ENGINE_VERSION);
         let as_recorded = |facts| match before {
             Some(event) => facts::as_recorded(facts, &event.facts),
@@ -213,11 +214,7 @@ impl Judging<'_> {
                 Err(unknown) => refused(known, compiled, &unknown.to_string()),
             }
         } else {
-            refused(
-                known,
-                compiled,
-                "the plan does not have the hash that was recorded for it",
-            )
+            refused(known, compiled, "the plan does not match its recorded hash")
         };
         let answer = PlanAnswer {
             facts: as_recorded(answer.facts),
@@ -226,8 +223,9 @@ impl Judging<'_> {
         verification::plan_verified(known, compiled, answer, &basis, now)
     }
 
-    /// The verdicts on the first proposals. They end with one that changes a budget, because its reservation would
-    /// be wasted if the verdicts before it could not be stored, and before one that needs another budget.
+    /// Returns the verdicts on the first proposals. The batch ends after a verdict that changes a budget, because
+    /// its reservation would be wasted if the preceding verdicts could not be stored. It also ends before a verdict
+    /// that needs another budget.
     fn steps(
         &self,
         proposed: &[Proposed<'_>],
@@ -255,7 +253,7 @@ impl Judging<'_> {
         events
     }
 
-    /// Returns `None` if a budget has to be loaded first.
+    /// Evaluates one step. Returns `None` if a budget must be loaded first.
     fn step(
         &self,
         proposed: &Proposed<'_>,
@@ -336,7 +334,7 @@ impl Judging<'_> {
     }
 }
 
-/// Adds to each step of a plan the totals that it would lead to if it were the next to start.
+/// Adds to each step of a plan the budget totals that would result if it started next.
 fn with_budgets(
     engine: &Engine,
     mut facts: Facts,
@@ -366,7 +364,7 @@ fn basis<'a>(
     }
 }
 
-/// The answer for a plan that cannot be judged: it is blocked, with the reason.
+/// Returns the result for a plan that cannot be evaluated: it is blocked with the given reason.
 fn refused(known: &Known, compiled: &PlanCompiled, reason: &str) -> PlanAnswer {
     let sightings = crate::signals::in_text(&known.intent.text);
     PlanAnswer {

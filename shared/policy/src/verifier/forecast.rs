@@ -1,8 +1,8 @@
-//! Adds up the steps of one plan in their budgets, so that the plan's verdict covers their combined use.
+//! Sums the budget usage of one plan's steps, so that the plan's verdict covers their combined usage.
 //!
-//! A plan that runs adds up only the steps that start at once, because later steps may fall into another
-//! window. A preview also adds up the steps that certainly follow. Both assume that approvers agree, because a
-//! rejection ends the execution.
+//! For a plan that will run, only the steps that start immediately are summed, because later steps may fall into
+//! another window. A preview also includes the steps that are certain to follow. Both assume that approvers
+//! approve, because a rejection ends the execution.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,13 +19,13 @@ use domain::execution::steps::{Leave, ends_by_itself};
 use super::ledger::counts_in;
 use crate::{engine::Engine, judge};
 
-/// Totals that steps would lead to. Nothing of them is stored.
+/// Predicted budget totals, which are never stored.
 #[derive(Default)]
 pub(crate) struct Forecast(BTreeMap<Digest, Tally>);
 
 impl Forecast {
-    /// Adds the time to a step's facts, and the totals that it would lead to. A total that the forecast has not
-    /// changed stays as the facts have it, or else starts at zero.
+    /// Adds the time and the predicted totals to a step's facts. A total that the forecast has not changed keeps
+    /// its value from the facts, or otherwise starts at zero.
     pub fn predict(
         &self,
         engine: &Engine,
@@ -50,7 +50,7 @@ impl Forecast {
         }
     }
 
-    /// Assumes that a step starts, with the facts that [`Self::predict`] returned.
+    /// Records a step as started, using the facts that [`Self::predict`] returned.
     pub fn assume(
         &mut self,
         engine: &Engine,
@@ -115,7 +115,7 @@ pub(super) fn accumulate(
     verdicts
 }
 
-/// The steps that run without a condition, timer or signal before them, in an order in which they can start.
+/// Returns the steps that no condition, timer or signal precedes, in a valid start order.
 fn predictable(plan: &Plan, includes_later: bool) -> Vec<&PlanStep> {
     let is_unconditional =
         |step: &&PlanStep| step.when.is_none() && step.undoes.is_none() && !ends_by_itself(step);

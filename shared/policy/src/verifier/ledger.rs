@@ -1,7 +1,7 @@
 //! The budgets that one decision reads and changes.
 //!
 //! The verdict on a plan only reads them. The verdict that allows a step to start reserves its share, so a step
-//! that approvers reject never counts.
+//! that approvers reject is never counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,10 +20,10 @@ use domain::{
 
 use crate::{engine::Engine, limits::Slot};
 
-/// Budgets by their ids.
+/// Budgets keyed by ID.
 pub type Budgets = BTreeMap<Digest, Budget>;
 
-/// The budgets to load before a decision is possible.
+/// The budgets to load before a decision can be made.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MissingBudgets(pub BTreeSet<Slot>);
 
@@ -31,7 +31,7 @@ pub struct MissingBudgets(pub BTreeSet<Slot>);
 pub(crate) struct Ledger {
     budgets: Budgets,
     missing: MissingBudgets,
-    /// The events to store, each with the id of its budget.
+    /// The events to store, each with its budget ID.
     updates: Vec<(Digest, Event)>,
 }
 
@@ -44,12 +44,12 @@ impl Slot {
     }
 }
 
-/// Returns whether a step that starts with this permission counts in the limit.
+/// Returns whether a step that starts with this authorization counts toward the limit.
 pub(crate) fn counts_in(limit: &Limit, leave: Leave) -> bool {
     !limit.autonomous || leave == Leave::Policy
 }
 
-/// Adds the time and the totals that a recorded verdict was given on.
+/// Adds the time and the totals that a recorded verdict was based on.
 pub(crate) fn as_recorded(engine: &Engine, step: StepFacts, recorded: &StepFacts) -> StepFacts {
     let mut limits = recorded.limits.clone();
     limits.retain(|name, _| engine.covering(&step).any(|(covering, _)| covering == name));
@@ -68,12 +68,12 @@ impl Ledger {
         }
     }
 
-    /// Returns whether every budget that was needed so far is loaded.
+    /// Returns whether every budget needed so far is loaded.
     pub fn is_complete(&self) -> bool {
         self.missing.0.is_empty()
     }
 
-    /// Leaves the step that needed the missing budgets to a later decision.
+    /// Defers the step that needed the missing budgets to a later decision.
     pub fn forget_missing(&mut self) {
         self.missing.0.clear();
     }
@@ -82,7 +82,7 @@ impl Ledger {
         !self.updates.is_empty()
     }
 
-    /// The events to store before the verdicts. Fails if a budget was missing.
+    /// Returns the events to store before the verdicts. Fails if a budget was missing.
     pub fn finish(self) -> Result<Vec<(Digest, Event)>, MissingBudgets> {
         if self.is_complete() {
             Ok(self.updates)
@@ -99,8 +99,8 @@ impl Ledger {
         budget
     }
 
-    /// Adds the time to a step's facts, and each total as it would be with the step. If the step is `running` and
-    /// has reserved its share before, its total is that of the reservation.
+    /// Adds the time to a step's facts, and each budget total including the step's share. If the step is `running`
+    /// and has already reserved its share, the reservation's total is used.
     pub fn read(
         &mut self,
         (engine, actor): (&Engine, &Actor),
@@ -117,7 +117,7 @@ impl Ledger {
             let Some(budget) = self.budget(&slot) else {
                 continue;
             };
-            // A reservation without a verdict was made by a decision that was interrupted.
+            // A reservation without a verdict comes from an interrupted decision.
             let earlier = running.and_then(|it| budget.find(&it.reservation(step.share())));
             let (version, tally) =
                 earlier.unwrap_or_else(|| (budget.version(), budget.total().plus(&step.share())));
@@ -138,8 +138,8 @@ impl Ledger {
         }
     }
 
-    /// Reserves the share of a step that has permission to start, and cites each reservation in its facts. Without
-    /// permission, it releases what an interrupted decision has reserved.
+    /// Reserves the share of a step that is authorized to start, and cites each reservation in its facts. If the
+    /// step is not authorized, releases anything that an interrupted decision reserved.
     pub fn settle(
         &mut self,
         (engine, actor): (&Engine, &Actor),
@@ -193,8 +193,8 @@ impl Ledger {
     }
 }
 
-/// The total that the step's current reservation was made with, if it is one in this slot. Verdicts of earlier
-/// releases cite no budget, and their reservations are part of the imported totals.
+/// Returns the total recorded with the step's current reservation, if it has one in this slot. Verdicts from
+/// earlier releases cite no budget, and their reservations are part of the imported totals.
 fn reserved_by_verdict<'a>(step: EffectiveStep<'a>, slot: &Slot) -> Option<&'a LimitStanding> {
     let verdict = step.state?.reservations.current()?;
     let standing = verdict.facts.limits.get(&slot.name)?;

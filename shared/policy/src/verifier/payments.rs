@@ -1,4 +1,4 @@
-//! The money that the effects of one execution move together, with their current inputs.
+//! The total money moved by one execution's effects, based on their current inputs.
 
 use contracts::{facts::StepFacts, ids::StepId, limit::Tally};
 use domain::{
@@ -8,8 +8,8 @@ use domain::{
 
 use crate::{facts, flow};
 
-/// The sum of all payments besides the current one of the step `id`, including those of earlier runs. Returns
-/// `None` if the plan's facts give the same sum.
+/// Returns the sum of all payments other than the current one of step `id`, including those from earlier runs.
+/// Returns `None` if the plan's facts give the same sum.
 pub(super) fn besides(known: &Known, id: &StepId, catalogue: &Catalogue) -> Option<Tally> {
     let planned = &known.judged()?.verdict.facts;
     let is_late = |step: &StepFacts| step.moves_money() && !step.inputs_known;
@@ -53,7 +53,7 @@ fn share(known: &Known, step: EffectiveStep<'_>, catalogue: &Catalogue) -> Tally
     };
     let current = step.facts().map(StepFacts::share);
     let current = current.or_else(|| Some(unevaluated()?.share()));
-    // The amount may be literal while other inputs are unknown.
+    // The amount may be a literal even if other inputs are unknown.
     current
         .or_else(|| Some(step.planned_facts()?.share()))
         .unwrap_or_default()

@@ -1,8 +1,8 @@
 //! Lowering the effect, risk or protective labels of an installed action.
 //!
-//! An import guesses effects, and may guess too high. An administrator corrects that by installing a new
-//! version with a reason. Outside development, that request is rejected until a second administrator sends
-//! the same manifest. Both requests and their reasons stay in the log.
+//! An import guesses effects and may overestimate them. An administrator corrects that by installing a new version
+//! with a reason. Outside development, that request is rejected until a second administrator submits the same
+//! manifest. Both requests and their reasons stay in the log.
 
 use std::collections::BTreeSet;
 
@@ -18,13 +18,13 @@ use domain::{
 };
 use skills::verify::Request;
 
-/// How long the first administrator's request counts.
+/// How long the first administrator's request remains valid for confirmation.
 const CONFIRM_WITHIN_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 /// The provenance of skills that are signed with a development key.
 const DEVELOPMENT: &str = "development";
 
-/// Describes what is missing before this request may lower anything. `None` if it may.
+/// Describes what this request still needs before it may lower an action. Returns `None` if it is allowed to.
 pub(super) fn missing(
     workspace: &WorkspaceId,
     state: &Skill,
@@ -34,11 +34,11 @@ pub(super) fn missing(
     let mut unanswered = state.unanswered();
     let current = unanswered.find(|asked| asked.manifest == *request.manifest);
     let Some(current) = current.filter(|asked| asked.lowering_reason.is_some()) else {
-        let remedy = "if that is intended, confirm it with `skill install --lower <reason>`";
+        let remedy = "if this is intended, confirm it with `skill install --lower <reason>`";
         return Some(remedy.to_owned());
     };
     if current.by.kind == ActorType::Agent {
-        return Some("an agent cannot lower it".to_owned());
+        return Some("an agent is not allowed to lower it".to_owned());
     }
     // A development signature must not lower what was installed with a production signature.
     let own = state.installations.values().filter(|it| is_installed(it));
@@ -52,13 +52,13 @@ pub(super) fn missing(
         return None;
     }
     Some(format!(
-        "the request of `{}` is recorded; a second administrator must confirm it within seven days, with \
-         `skill install --lower <reason>` and the same signed manifest",
+        "the request by `{}` has been recorded; a second administrator must confirm it within seven days by \
+         running `skill install --lower <reason>` with the same signed manifest",
         current.by.person()
     ))
 }
 
-/// Returns whether `current` confirms the `earlier` request of another person.
+/// Returns whether `current` confirms the `earlier` request by a different person.
 fn seconds(current: &SkillInstallRequested, earlier: &SkillInstallRequested) -> bool {
     earlier.lowering_reason.is_some()
         && earlier.by.kind != ActorType::Agent
@@ -67,8 +67,8 @@ fn seconds(current: &SkillInstallRequested, earlier: &SkillInstallRequested) -> 
         && earlier.manifest == current.manifest
 }
 
-/// The definitions of an action that were accepted as lowered after `version` was first installed. Later
-/// versions need no new confirmation to keep them.
+/// Returns the lowered definitions of an action that were accepted after `version` was first installed. Later
+/// versions can keep them without a new confirmation.
 pub(super) fn accepted_since<'a>(
     state: &'a Skill,
     version: &'a str,
