@@ -1,4 +1,4 @@
-//! Turns a bundle into an engine, or reports every fault at once.
+//! Builds an engine from a bundle, or reports all errors at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,28 +24,28 @@ use crate::{
     verdicts::Verdicts,
 };
 
-/// The most policies in a bundle. Policies that cannot be sliced apart are evaluated one by one.
+/// Maximum number of policies in a bundle. Policies that slicing cannot exclude are all evaluated.
 const POLICIES_MAX: usize = 1_000;
 
-/// The most bytes of all policy texts together: an order of magnitude above what a person reviews.
+/// Maximum combined size of all policy text: an order of magnitude more than a person can review.
 const POLICY_BYTES_MAX: usize = 1024 * 1024;
 
-/// The largest integer that every JSON reader reads as the same number.
+/// The largest integer that all JSON parsers represent exactly.
 const INTEGER_MAX: i64 = 1 << 53;
 
-/// A policy and the place where it was found.
+/// A policy and its source location.
 struct Found<'b> {
     file: &'b str,
     /// The line, such as `line 3: `.
     at: String,
-    /// The `@id`, or the place if the policy has no usable `@id`.
+    /// The `@id`, or the location if the policy has no valid `@id`.
     id: String,
     policy: Policy,
     annotations: Annotations,
 }
 
 pub fn engine(bundle: &Bundle) -> Result<Engine, Vec<BundleFinding>> {
-    // A bundle that is too large is not examined further.
+    // Do not examine an oversized bundle any further.
     if let Some(finding) = size(bundle) {
         return Err(vec![finding]);
     }
@@ -121,7 +121,8 @@ pub(crate) fn schema(bundle: &Bundle) -> Result<Schema, BundleFinding> {
         return Err(Fault::Schema { error }.at("/schema"));
     }
     let usable = shipped::declarable(bundle, is_identifier);
-    // The schema of an older bundle names neither inputs nor limits, and may have types of those names.
+    // The schema of an older bundle declares neither inputs nor limits, and may define its own types with those
+    // names.
     let names_none = bundle.inputs.is_empty() && bundle.limits.is_empty();
     if !bundle.schema.is_empty() && names_none {
         let declared = shipped::thresholds_schema(&usable.thresholds);
@@ -144,9 +145,8 @@ fn parsed(text: &str, declared: &str) -> Result<Schema, String> {
     }
 }
 
-/// Describes a fault of the schema in the same words each time, because findings are recorded.
-/// Cedar names whatever it meets first in a hash map. Lists of names are therefore sorted, and a
-/// name that is only one of several possible ones is left out.
+/// Describes a schema error deterministically, because findings are recorded. Cedar reports names in hash map
+/// order, so lists of names are sorted, and a name that is only one of several candidates is omitted.
 fn schema_error(error: &CedarSchemaError, text: &str) -> String {
     match error {
         CedarSchemaError::Schema(
@@ -163,8 +163,8 @@ fn schema_error(error: &CedarSchemaError, text: &str) -> String {
             format!("{what}: {}", names.join(", "))
         }
         CedarSchemaError::Schema(_) => {
-            "a declaration is repeated, goes in a circle, takes a name of Cedar's own, or has a type \
-             that may not stand there"
+            "a declaration is duplicated, is cyclic, uses a name reserved by Cedar, or has a type that is \
+             not allowed there"
                 .to_owned()
         }
         CedarSchemaError::Parse(_) | CedarSchemaError::Io(_) | _ => {
@@ -232,7 +232,7 @@ fn policies<'b>(bundle: &'b Bundle, findings: &mut Vec<BundleFinding>) -> Vec<Fo
     all
 }
 
-/// The policies in the order of the text, by the numbers that Cedar gives them.
+/// Returns the policies in source order, using the numbers that Cedar assigns.
 fn in_text_order(set: &PolicySet) -> Vec<&Policy> {
     let mut policies: Vec<&Policy> = set.policies().collect();
     policies.sort_by_key(|policy| {
@@ -313,7 +313,7 @@ fn validation(found: &[Found], bundle: &Bundle, schema: &Schema) -> Vec<BundleFi
             Fault::Validation { at, error }.at(path)
         })
         .collect();
-    // Warnings about a policy that is invalid anyway add nothing.
+    // Warnings about an invalid policy add nothing.
     let misleading = result
         .validation_warnings()
         .filter(|warning| !invalid.contains(warning.policy_id()));
@@ -325,7 +325,7 @@ fn validation(found: &[Found], bundle: &Bundle, schema: &Schema) -> Vec<BundleFi
     findings
 }
 
-/// The line of a diagnostic, such as `line 3: `. Empty if the diagnostic has no place.
+/// Returns the line prefix of a diagnostic, such as `line 3: `, or an empty string if it has no location.
 fn place(diagnostic: &dyn Diagnostic, text: &str) -> String {
     diagnostic
         .labels()
@@ -334,7 +334,7 @@ fn place(diagnostic: &dyn Diagnostic, text: &str) -> String {
         .unwrap_or_default()
 }
 
-/// The place of a policy. `searched` is the end of the previous policy.
+/// Returns the line prefix of a policy. `searched` is the offset where the previous policy ends.
 fn place_of(policy: &Policy, text: &str, searched: &mut usize) -> String {
     let Some(policy) = policy.to_cedar() else {
         return String::new();
@@ -355,8 +355,7 @@ fn line(text: &str, offset: usize) -> String {
     format!("line {number}: ")
 }
 
-/// The message with Cedar's help, but without its guesses at what was meant. These differ from run
-/// to run.
+/// Returns the message with Cedar's help text, but without its spelling suggestions, which are not deterministic.
 fn with_help(diagnostic: &dyn Diagnostic) -> String {
     match diagnostic.help().map(|help| help.to_string()) {
         Some(help) if !help.starts_with("did you mean") => format!("{diagnostic}; {help}"),

@@ -1,21 +1,21 @@
-//! Measures how deeply a policy or a schema nests, before Cedar reads it. Cedar's parser, validator
-//! and evaluator are recursive, so a text without a bound would end the process. It would do so
-//! again each time the event that holds the text is delivered.
+//! Measures the nesting depth of a policy or schema before Cedar parses it. Cedar's parser, validator and evaluator
+//! are recursive, so unbounded input would crash the process with a stack overflow, and would do so again on every
+//! redelivery of the event.
 
-/// The most levels of a statement: nested brackets, plus the number of `if`s.
+/// Maximum depth of a statement: nested brackets plus the number of `if`s.
 const DEPTH_MAX: usize = 64;
 
-/// The most signs in a statement that Cedar may turn into one more level each, such as `.` and `+`.
-/// The bound is an order of magnitude above the largest statement that a person reviews.
+/// Maximum number of operator characters in a statement, such as `.` and `+`, each of which may add a level in
+/// Cedar. The limit is an order of magnitude above the largest statement that a person can review.
 const SIGNS_MAX: usize = 1_500;
 
-/// The most declarations in a schema. Each may refer to the next, or be nested in it.
+/// Maximum number of declarations in a schema. Each may reference or be nested in the next.
 const DECLARATIONS_MAX: usize = 500;
 
-/// The reason why a text is not given to Cedar.
+/// The reason why a source text is too complex to pass to Cedar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TooDeep {
-    #[error("more than {DEPTH_MAX} brackets or `if`s stand in each other; split it")]
+    #[error("a statement nests more than {DEPTH_MAX} brackets or `if`s; split it")]
     Depth,
     #[error("a statement has more than {SIGNS_MAX} operators and brackets; split it")]
     Signs,
@@ -23,18 +23,18 @@ pub enum TooDeep {
     Declarations,
 }
 
-/// The size of a text, up to the place where it nests too deeply.
+/// The size of a source text, up to the point where it nests too deeply.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Size {
     pub statements: usize,
-    /// The signs of all statements, counted as for [`SIGNS_MAX`].
+    /// The operator characters in all statements, counted as for [`SIGNS_MAX`].
     pub signs: usize,
     pub commas: usize,
-    /// The length of the longest text in quotes, in bytes.
+    /// The length of the longest string literal, in bytes.
     pub longest_text: usize,
 }
 
-/// Checks policies. Their statements do not refer to each other.
+/// Checks the nesting of policies. Their statements do not reference each other.
 pub fn of_policies(text: &str) -> Result<(), TooDeep> {
     measure(text, &POLICY, &mut Size::default())
 }
@@ -58,8 +58,7 @@ pub fn size_of_schema(text: &str) -> Size {
 
 fn size(text: &str, brackets: &Brackets) -> Size {
     let mut size = Size::default();
-    // No reader gets past the place where a text nests too deeply, so the error does not matter
-    // here.
+    // The text is never parsed beyond the point where it nests too deeply, so the error can be ignored here.
     let _ = measure(text, brackets, &mut size);
     size
 }
@@ -70,7 +69,7 @@ type Brackets = (&'static [char], &'static [char]);
 const POLICY: Brackets = (&['(', '[', '{'], &[')', ']', '}']);
 const SCHEMA: Brackets = (&['(', '[', '{', '<'], &[')', ']', '}', '>']);
 
-/// Checks that no statement nests too deeply, and adds everything that was read to `size`.
+/// Checks that no statement nests too deeply, and adds the scanned text to `size`.
 fn measure(text: &str, (opening, closing): &Brackets, size: &mut Size) -> Result<(), TooDeep> {
     let (mut depth, mut ifs, mut signs) = (0_usize, 0, 0);
     let mut rest = text;
@@ -110,7 +109,7 @@ fn measure(text: &str, (opening, closing): &Brackets, size: &mut Size) -> Result
     Ok(())
 }
 
-/// The length of the string that `text` begins with, its quotes included.
+/// Returns the length of the string literal at the start of `text`, including its quotes.
 fn string(text: &str) -> usize {
     let mut is_escaped = false;
     for (at, c) in text.char_indices().skip(1) {

@@ -1,4 +1,4 @@
-//! Sample requests, by which a bundle's schema is checked.
+//! Sample requests for validating a bundle's schema.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +19,8 @@ use crate::{
     request::{Inputs, Question, Vocabulary},
 };
 
-/// Checks sample requests against the schema. Real requests are not checked one by one, because
-/// they all have the shape of these samples.
+/// Validates sample requests against the schema. Real requests are not validated individually, because they all
+/// have the same shape as these samples.
 pub(crate) fn probe(
     vocabulary: &Vocabulary,
     bundle: &Bundle,
@@ -28,7 +28,7 @@ pub(crate) fn probe(
 ) -> Result<(), Fault> {
     let mut unfit = Ok(());
     for (time, plan_amount) in [(true, true), (true, false), (false, true), (false, false)] {
-        // The schema of an older bundle does not know the newer members, and its policies do not read them.
+        // The schema of an older bundle lacks the newer attributes, and its policies do not read them.
         let is_older = !time && bundle.inputs.is_empty() && bundle.limits.is_empty();
         if time || is_older {
             let newer = Newer { plan_amount, time };
@@ -41,7 +41,7 @@ pub(crate) fn probe(
     unfit
 }
 
-/// What the bundle may see of a step.
+/// Returns sample values for the bundle-specific facts of a step.
 fn seen<'a>(bundle: &'a Bundle, newer: &Newer, full: bool) -> Seen<'a> {
     const STRING: &InputValue = &InputValue::String(String::new());
     const STANDING: &LimitStanding = &LimitStanding {
@@ -78,7 +78,7 @@ fn seen<'a>(bundle: &'a Bundle, newer: &Newer, full: bool) -> Seen<'a> {
     }
 }
 
-/// Members of the context that the schema of an older bundle may lack.
+/// Context attributes that the schema of an older bundle may lack.
 struct Newer {
     plan_amount: bool,
     time: bool,
@@ -125,7 +125,7 @@ pub(crate) fn unfit(error: &dyn std::fmt::Display) -> Fault {
     }
 }
 
-/// Facts with as few or as many members as there can be.
+/// Returns sample facts, with either all optional fields or none.
 fn sample(
     kind: ActorType,
     full: bool,

@@ -14,16 +14,16 @@ use contracts::{
 
 use crate::limits::context::Seen;
 
-/// The two questions that are asked of every step.
+/// The two Cedar actions that are evaluated for every step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Question {
     RunAutonomous,
     RunAssisted,
 }
 
-/// A request that cannot be made, because the bundle's schema or the facts do not fit.
+/// An error building a request, because the facts and the bundle's schema do not match.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the question cannot be put: {0}")]
+#[error("cannot build the policy request: {0}")]
 pub struct Unaskable(String);
 
 impl Unaskable {
@@ -38,7 +38,7 @@ impl Unaskable {
     }
 }
 
-/// The names of everything in a request, parsed once.
+/// The type and action names used in requests, parsed once.
 #[derive(Debug)]
 pub struct Vocabulary {
     user: EntityTypeName,
@@ -56,12 +56,12 @@ pub struct Vocabulary {
     actions: Vec<Entity>,
 }
 
-/// A step that is ready for questions.
+/// The prepared entities and context for evaluating a step.
 pub struct Situation {
     principal: EntityUid,
     resource: EntityUid,
     entities: Entities,
-    /// The members of the context that stay when the signals or secrets in the inputs change.
+    /// The context attributes that do not depend on the signals or secrets in the inputs.
     settled: Vec<(String, Value)>,
 }
 
@@ -85,7 +85,7 @@ impl<'a> Inputs<'a> {
     }
 }
 
-/// The Cedar id of an action of a skill.
+/// Returns the Cedar ID of a skill's action.
 pub fn resource_id(skill: &SkillKey, action: &ActionName) -> String {
     format!("{skill}/{action}")
 }
@@ -114,7 +114,7 @@ impl Vocabulary {
         })
     }
 
-    /// Adds the schema's hierarchy of actions.
+    /// Adds the schema's action hierarchy.
     #[must_use]
     pub fn with_actions(self, actions: Entities) -> Self {
         Self {
@@ -150,7 +150,7 @@ impl Vocabulary {
         let (principal, requester) = self.requester(&facts.actor)?;
         let (resource, skill_action) = self.skill_action(step)?;
         let skill = Entity::with_uid(uid(&self.skill, step.uses.key.as_str()));
-        // Cedar adds the actions of a schema by itself.
+        // Cedar adds a schema's actions automatically.
         let actions = self.actions.iter().filter(|_| schema.is_none()).cloned();
         let entities = [requester, skill_action, skill].into_iter().chain(actions);
         let entities =

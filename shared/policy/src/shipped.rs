@@ -1,4 +1,4 @@
-//! The bundle and the schema that come with this build.
+//! The default bundle and schema included in this build.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use contracts::bundle::Bundle;
 
 use crate::limits;
 
-/// The schema of a bundle that brings none of its own, without what the bundle itself [`declared`].
+/// The schema for a bundle that has none of its own. It excludes the types from [`declared`].
 pub const SCHEMA: &str = include_str!("../../../schemas/policy/controlplane.cedarschema");
 
 const POLICIES: [(&str, &str); 5] = [
@@ -17,12 +17,11 @@ const POLICIES: [(&str, &str); 5] = [
     ("writes.cedar", include_str!("../bundle/writes.cedar")),
 ];
 
-/// 500.00 in a currency with hundredths. Moving more money than this, or an unknown amount, is of
-/// high risk.
+/// 500.00 in a currency with two decimal places. Moving more than this, or an unknown amount, is high risk.
 const LARGE_AMOUNT_MINOR: i64 = 50_000;
 
-/// A bundle that denies everything it does not name. It trusts no publisher: whoever installs it
-/// adds a trust root.
+/// Returns the default bundle, which denies everything that it does not permit. It trusts no publisher, so the
+/// operator must add a trust root.
 pub fn default_bundle() -> Bundle {
     Bundle {
         schema: String::new(),
@@ -35,13 +34,14 @@ pub fn default_bundle() -> Bundle {
     }
 }
 
-/// Declares what a bundle names: its thresholds, inputs and limits. A policy that names any other does not
-/// validate.
+/// Generates the Cedar types for a bundle's thresholds, inputs and limits. A policy that references an undeclared
+/// one fails validation.
 pub fn declared(bundle: &Bundle) -> String {
     thresholds_schema(&bundle.thresholds) + &limits::check::schema(&bundle.inputs, &bundle.limits)
 }
 
-/// The part of a bundle that can be declared: without names that are no identifiers, which are reported.
+/// Returns the part of a bundle that can be declared. Names that are not identifiers are dropped here and reported
+/// elsewhere.
 pub(crate) fn declarable(bundle: &Bundle, is_identifier: impl Fn(&str) -> bool) -> Bundle {
     let mut usable = Bundle {
         thresholds: bundle.thresholds.clone(),

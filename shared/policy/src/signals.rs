@@ -1,13 +1,12 @@
-//! Signals of risk in texts, and their places.
+//! Detects risk signals in text, and their locations.
 //!
-//! A text is folded first, so that case, accents, look-alike letters, digits for letters, invisible
-//! characters and spaced-out letters make no difference. It is then searched for the phrases of a
-//! data file. Anything that cannot be folded away honestly, such as a message in invisible
-//! characters, is a signal of its own.
+//! The text is first normalized ("folded"), so that case, accents, homoglyphs, leetspeak, invisible characters and
+//! spaced-out letters make no difference. It is then searched for the phrases in a data file. Anything that cannot
+//! safely be normalized away, such as a message in invisible characters, is a signal of its own.
 //!
-//! A list of phrases is a net, not a wall. If it misses something, one thing still holds: no text
-//! can raise what a step may do. The list catches honest sentences too, so each signal leads to a
-//! person, who is shown the words.
+//! The phrase list is a heuristic, not a security boundary. Even if it misses something, no text can increase what
+//! a step is permitted to do. The list also has false positives, so each signal goes to an approver, who is shown
+//! the matched words.
 
 mod fold;
 mod hidden;
@@ -20,29 +19,28 @@ use serde_json::Value;
 
 use phrases::PHRASES;
 
-/// The most places that are reported for each signal in a document. A person who has seen three
-/// looks at the rest too.
+/// Maximum number of locations reported per signal in a document. Three are enough to prompt a review of the rest.
 const SIGHTINGS_MAX: usize = 3;
 
-/// The fewest hyphens in a text that may divide words into syllables.
+/// Minimum number of hyphens for a text to be checked for words split into syllables.
 const HYPHENS_MIN: usize = 3;
 
-/// The longest JSON pointer that is reported whole. A longer one is cut: it is for people, and a
-/// worker may nest its output as it likes.
+/// Maximum length of a reported JSON pointer. Longer ones are truncated, because they are only for display and a
+/// worker can nest its output arbitrarily.
 const POINTER_CHARS_MAX: usize = 200;
 
-/// The shortest string that may be an encoded file, and the bytes that are searched at each of its ends.
-/// Megabytes of base64 take seconds to search, and would contain a phrase by chance.
+/// Minimum size of a string that is treated as an encoded file, and the number of bytes scanned at each end of it.
+/// Megabytes of base64 take seconds to scan and would match a phrase by chance.
 const ENCODED_BYTES_MIN: usize = 64 * 1024;
 const ENCODED_END_BYTES: usize = 4 * 1024;
 
-/// The signals of a text, each reported once. Hidden text is reported a second time if it contains
-/// a message that nobody can read.
+/// Returns the signals in a text, each reported once. Hidden text is reported a second time if it contains an
+/// invisible message.
 pub fn in_text(text: &str) -> Vec<Sighting> {
     let search = |text: &str| PHRASES.search(&fold::words(text, PHRASES.vocabulary()));
     let mut phrases = search(text);
     if text.matches('-').count() >= HYPHENS_MIN {
-        // Syllables are separate words to the search, but not to a reader.
+        // The search sees hyphenated syllables as separate words, but a reader does not.
         for (signal, words) in search(&text.replace('-', "")) {
             phrases.entry(signal).or_insert(words);
         }
@@ -65,9 +63,9 @@ pub fn in_text(text: &str) -> Vec<Sighting> {
     sightings
 }
 
-/// The signals of all texts in a document, including the names of members. A reference (`$from`,
-/// `$secret`) is skipped only if the plan has it at the same place in `planned`. A bound output may
-/// contain something that only looks like a reference.
+/// Returns the signals in all strings of a document, including field names. A reference (`$from`, `$secret`) is
+/// skipped only if `planned` has it at the same path, because a bound output may contain data that only looks like
+/// a reference.
 pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
     let mut places = Places::default();
     let mut harmless = BTreeSet::new();
@@ -84,8 +82,7 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
             }
         }
     };
-    // This is a loop and not a recursion, because a worker may nest an output as deeply as it
-    // likes.
+    // Iterate instead of recursing, because a worker can nest its output arbitrarily deep.
     let mut rest = vec![(value, Some(planned), places.root())];
     while let Some((value, planned, at)) = rest.pop() {
         match value {
@@ -94,7 +91,7 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
                 None => look(text, &places, at),
             },
             Value::Array(items) => {
-                // The last item on the stack is searched first.
+                // Push in reverse, because the stack is processed from the top.
                 for (index, item) in items.iter().enumerate().rev() {
                     let planned = planned.and_then(|it| it.get(index));
                     rest.push((item, planned, places.below(at, Step::Item(index))));
@@ -102,12 +99,11 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
             }
             Value::Object(_) if is_reference(value) && planned == Some(value) => {}
             Value::Object(members) => {
-                // Members are sorted, so that the order in which somebody wrote them decides
-                // nothing.
+                // Sort the fields so that the result does not depend on their order.
                 let members: BTreeMap<_, _> = members.iter().collect();
                 for (name, member) in members.into_iter().rev() {
                     let at = places.below(at, Step::Member(name));
-                    // The rows of a table repeat the same few names.
+                    // Cache harmless names, because table rows repeat the same few.
                     if !harmless.contains(name) {
                         if in_text(name).is_empty() {
                             harmless.insert(name);
@@ -124,7 +120,7 @@ pub fn in_inputs(value: &Value, planned: &Value) -> Vec<Sighting> {
     found.into_values().flatten().collect()
 }
 
-/// Returns the beginning and the end of a long string in base64, which may be a `data:` URL.
+/// Returns the start and end of a long base64 string, which may be a `data:` URL.
 fn ends_of_encoded(text: &str) -> Option<[&str; 2]> {
     if text.len() < ENCODED_BYTES_MIN {
         return None;
@@ -140,8 +136,8 @@ pub fn of(sightings: &[Sighting]) -> BTreeSet<TextSignal> {
     sightings.iter().map(|sighting| sighting.signal).collect()
 }
 
-/// An example text for each phrase, with the signal of the phrase. A test uses them to show that no
-/// line of the data file is dead.
+/// Returns an example text for each phrase, with its signal. A test uses them to show that every line of the data
+/// file can match.
 pub fn examples() -> Vec<(TextSignal, String)> {
     PHRASES.examples()
 }
@@ -155,7 +151,7 @@ pub(crate) fn is_reference(value: &Value) -> bool {
     })
 }
 
-/// The path to each value, kept as a step from the value around it.
+/// The path to each value, stored as its parent's index and one step.
 #[derive(Default)]
 struct Places<'a>(Vec<(usize, Step<'a>)>);
 

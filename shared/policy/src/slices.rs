@@ -1,5 +1,5 @@
-//! Policies grouped by what they can apply to. Cedar evaluates every policy that it is given, so it
-//! is given only those that can apply to the question.
+//! Policies grouped by what they can apply to. Cedar evaluates every policy that it is given, so it is given only
+//! those that can apply to the request.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use contracts::ids::{ActionName, SkillKey};
 
 use crate::request::{Question, Unaskable, Vocabulary, resource_id};
 
-/// The policies of one question.
+/// The policy slices for one Cedar action.
 #[derive(Debug)]
 pub struct Slices {
     general: Slice,
@@ -25,7 +25,7 @@ pub struct Slice {
     pub permits: PolicySet,
 }
 
-/// The resources that a policy's scope admits.
+/// The resources that a policy's scope matches.
 enum Reach {
     Any,
     Skill(String),
@@ -33,7 +33,7 @@ enum Reach {
 }
 
 impl Slices {
-    /// Builds the slices of a question. `actions` is the schema's hierarchy of actions.
+    /// Builds the slices for one Cedar action. `actions` is the schema's action hierarchy.
     pub fn new<'p>(
         policies: impl Iterator<Item = &'p Policy>,
         question: Question,
@@ -77,7 +77,7 @@ impl Slices {
             by_action: actions
                 .into_iter()
                 .map(|action| {
-                    // A skill's key has no slash.
+                    // A skill key never contains a slash.
                     let skill = action.split('/').next();
                     Ok((action.to_owned(), slice(skill, Some(action))?))
                 })

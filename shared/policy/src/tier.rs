@@ -1,5 +1,5 @@
-//! The risk of a step. It is the strongest of the risks that follow from its effect, its
-//! publisher's declaration, the facts, and the `@risk` of the deciding policies.
+//! The risk tier of a step: the highest of the tiers implied by its effect, its publisher's declaration, its facts,
+//! and the `@risk` of the deciding policies.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::{
     flow, request,
 };
 
-/// A cause that gives a step at least this tier.
+/// A reason why a step has at least this tier.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Cause {
@@ -33,7 +33,7 @@ impl Cause {
     }
 }
 
-/// The tier that an effect alone gives a step, whatever policies and inputs say.
+/// Returns the minimum tier for an effect, regardless of policies and inputs.
 pub const fn of_effect(effect: Effect) -> RiskTier {
     match effect {
         Effect::Read | Effect::Write => RiskTier::Low,
@@ -50,7 +50,7 @@ pub const fn of_declared_risk(risk: DeclaredRisk) -> RiskTier {
     }
 }
 
-/// The causes that follow from the facts, without policies. Never empty.
+/// Returns the causes that follow from the facts alone, without policies. Never empty.
 pub fn of_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
     let mut causes = vec![
         Cause::new(
@@ -69,59 +69,56 @@ pub fn of_facts(facts: &Facts, step: &StepFacts) -> Vec<Cause> {
         if step.labels.contains(label) {
             causes.push(Cause::new(
                 RiskTier::Medium,
-                format!("it is labelled `{label}`"),
+                format!("it is labeled `{label}`"),
             ));
         }
     }
     if step.uses_secrets {
-        causes.push(Cause::new(RiskTier::Medium, "it is given a secret"));
+        causes.push(Cause::new(RiskTier::Medium, "it receives a secret"));
     }
     if !step.unread_amount.is_empty() {
-        causes.push(Cause::new(
-            RiskTier::High,
-            "the amount that it declares cannot be read",
-        ));
+        causes.push(Cause::new(RiskTier::High, "its amount cannot be read"));
     } else if step.moves_money() && step.inputs_known && step.amount.is_none() {
         causes.push(Cause::new(
             RiskTier::High,
-            "it moves an amount of money that is not stated",
+            "it moves an unspecified amount of money",
         ));
     }
     if facts.flow.sensitive_data_leaves && flow::sends_outside(step) {
         causes.push(Cause::new(
             RiskTier::High,
-            "the plan sends outside what comes from secrets or personal data",
+            "the plan sends data derived from secrets or personal data to an external system",
         ));
     }
     if !facts.signals.is_empty() {
         causes.push(Cause::new(
             RiskTier::High,
-            "the text of the intent carries a risk signal",
+            "the intent's text contains a risk signal",
         ));
     }
     if !step.signals.is_empty() {
         causes.push(Cause::new(
             RiskTier::High,
-            "a text among its inputs carries a risk signal",
+            "its inputs contain a risk signal",
         ));
     }
-    // Nobody can approve what nobody can read.
+    // An approver cannot approve content that they cannot see.
     if said_by_texts(facts, step).any(|sighting| sighting.unreadable) {
         causes.push(Cause::new(
             RiskTier::Blocked,
-            "a text says something that no reader sees",
+            "the request contains a hidden message",
         ));
     }
     causes
 }
 
-/// A limit that cannot be told might be used up.
+/// Returns a high-risk cause if a budget total is unknown, because the budget might be exhausted.
 pub(crate) fn of_limits(blind: &BTreeSet<InputFact>) -> Option<Cause> {
-    let because = "a limit that policies on it read cannot be told";
+    let because = "its policies depend on a budget whose total is unknown";
     (!blind.is_empty()).then(|| Cause::new(RiskTier::High, because))
 }
 
-/// The signals in the text of the intent, and then those in the step's inputs.
+/// Returns the signals in the intent's text, followed by those in the step's inputs.
 pub(crate) fn said_by_texts<'a>(
     facts: &'a Facts,
     step: &'a StepFacts,
@@ -129,12 +126,12 @@ pub(crate) fn said_by_texts<'a>(
     facts.sightings.iter().chain(&step.sightings)
 }
 
-/// The causes that follow from the deciding policies. A policy that rests on unknown facts gives
-/// `high` at most, because it may not block.
+/// Returns the causes that follow from the deciding policies. A policy that depends on unknown facts gives at most
+/// `high`, because it must not block the step.
 pub(crate) fn of_policies(engine: &Engine, ruling: &Ruling) -> Vec<Cause> {
     let of = |id: &String| {
         let tier = engine.policies.get(id)?.annotations.risk?;
-        Some(Cause::new(tier, format!("policy `{id}` says so")))
+        Some(Cause::new(tier, format!("policy `{id}` sets this risk")))
     };
     let settled = ruling.settled.iter().filter_map(of);
     let unsettled = ruling.unsettled.iter().filter_map(of).map(|cause| Cause {

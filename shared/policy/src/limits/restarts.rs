@@ -1,10 +1,10 @@
-//! Finds the budgets whose open totals a new bundle would not continue.
+//! Finds the budgets whose current totals a new bundle would reset.
 
 use contracts::{bundle::Bundle, limit::Limit, time::Timestamp};
 
 use super::window;
 
-/// One warning for each budget of `new` that would restart at zero if it replaced `active` now.
+/// Returns a warning for each budget of `new` that would restart at zero if `new` replaced `active` now.
 pub fn warnings(active: &Bundle, new: &Bundle, now: Timestamp) -> Vec<String> {
     let warning = |(name, limit): (&String, &Limit)| {
         let cause = match active.limits.get(name) {
@@ -15,7 +15,7 @@ pub fn warnings(active: &Bundle, new: &Bundle, now: Timestamp) -> Vec<String> {
                 let [from, to] =
                     [active, new].map(|it| window::of(&window::zone_of(it), limit.per, now));
                 (from != to)
-                    .then(|| format!("`timeZone` moves it from the window {from} to {to}"))?
+                    .then(|| format!("`timeZone` changes its window from {from} to {to}"))?
             }
             None => {
                 let mut removed = active
@@ -27,7 +27,7 @@ pub fn warnings(active: &Bundle, new: &Bundle, now: Timestamp) -> Vec<String> {
             }
         };
         Some(format!(
-            "budget `{name}` does not continue its open totals, because {cause}: what was already spent can be spent again"
+            "budget `{name}` restarts at zero because {cause}: the amount already spent can be spent again"
         ))
     };
     new.limits.iter().filter_map(warning).collect()

@@ -1,4 +1,4 @@
-//! Limits in words.
+//! Human-readable descriptions of budgets.
 
 use std::collections::BTreeSet;
 
@@ -15,15 +15,15 @@ use crate::{
     engine::{Engine, Ruling},
 };
 
-/// Says of each limit of a bundle what it counts.
+/// Describes what each budget of a bundle counts.
 pub fn of_bundle(bundle: &Bundle) -> Vec<String> {
     let zone = bundle.time_zone.as_deref().unwrap_or("UTC");
     let told = |(name, limit): (&String, &Limit)| {
         let by = limit.by.iter().map(|by| match by.as_str() {
-            ACTOR => " of each actor".to_owned(),
-            SKILL => " of each skill".to_owned(),
-            CURRENCY => " in each currency".to_owned(),
-            input => format!(" for each `{}`", plain(input)),
+            ACTOR => " per actor".to_owned(),
+            SKILL => " per skill".to_owned(),
+            CURRENCY => " per currency".to_owned(),
+            input => format!(" per `{}`", plain(input)),
         });
         let of = limit.of.iter().map(|of| format!("`{}`", plain(of)));
         let of = of.collect::<Vec<_>>().join(" and ");
@@ -33,20 +33,20 @@ pub fn of_bundle(bundle: &Bundle) -> Vec<String> {
             Window::Month => "month",
         };
         let alone = if limit.autonomous {
-            " that runs by itself"
+            " (automatic steps only)"
         } else {
             ""
         };
         let by = by.collect::<String>();
         format!(
-            "`{}` counts {of}{alone}{by} in each {per} ({zone})",
+            "`{}` counts {of}{alone}{by} per {per} ({zone})",
             plain(name)
         )
     };
     bundle.limits.iter().map(told).collect()
 }
 
-/// Says how a step stands in the limits that cover it.
+/// Describes a step's usage of each budget that covers it.
 pub(crate) fn standings(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec<String> {
     let limits = engine.covering(step);
     let told = limits.filter_map(|(name, limit)| {
@@ -56,8 +56,8 @@ pub(crate) fn standings(engine: &Engine, actor: &Actor, step: &StepFacts) -> Vec
     told.collect()
 }
 
-/// Describes the total that a step leads to: “budget `refunds` of `bot` on 2026-03-02 would reach 3 steps and
-/// 480.00 EUR”.
+/// Describes the total that a step would result in: “budget `refunds` of `bot` on 2026-03-02 would reach 3 steps
+/// and 480.00 EUR”.
 fn standing(
     engine: &Engine,
     (name, limit): (&str, &Limit),
@@ -107,7 +107,7 @@ pub(crate) fn untold(
         });
         let missing = |by: &&String| engine.value(by, actor, step).is_none();
         let why = match limit.by.iter().find(missing) {
-            Some(missing) => format!("the step has no `{missing}` that can be read"),
+            Some(missing) => format!("the step has no readable `{missing}`"),
             None if step.amount.is_none() || limit.by.iter().any(|by| by == CURRENCY) => "an amount could not be read".to_owned(),
             None => "an amount could not be read, or there are several currencies; add `currency` to the budget's \
                      `by` to count each one separately".to_owned(),

@@ -1,7 +1,7 @@
 //! Hours, days and months in a time zone.
 //!
-//! The rules of a zone may change with a newer version of their tables. So a verdict records the window and
-//! the time that it was given in, and they are never computed again for it.
+//! A zone's rules may change with a newer time zone database, so a verdict records its window and local time, and
+//! they are never recomputed.
 
 use contracts::{
     bundle::Bundle,
@@ -10,7 +10,7 @@ use contracts::{
 };
 use jiff::{ZonedDateTime, tz::TimeZone};
 
-/// The longest window of each kind, and some hours more, in milliseconds.
+/// Returns the maximum length of a window plus a margin of a few hours, in milliseconds.
 pub(crate) const fn longest_ms(per: Window) -> u64 {
     const HOUR_MS: u64 = 60 * 60 * 1000;
     match per {
@@ -20,20 +20,20 @@ pub(crate) const fn longest_ms(per: Window) -> u64 {
     }
 }
 
-/// Returns the zone with exactly this name, from the database that schedules use too.
+/// Returns the zone with exactly this name, from the same database that schedules use.
 pub fn zone(name: &str) -> Option<TimeZone> {
     let zone = domain::schedule::timing::zone(name).ok()?;
     (zone.iana_name() == Some(name)).then_some(zone)
 }
 
-/// The zone of a bundle. An unknown name is a fault of the bundle, and is reported when it is loaded.
+/// Returns a bundle's time zone. An unknown name is reported as an error when the bundle is loaded.
 pub(crate) fn zone_of(bundle: &Bundle) -> TimeZone {
     let named = bundle.time_zone.as_deref().and_then(zone);
     named.unwrap_or(TimeZone::UTC)
 }
 
-/// The name of the window that an instant is in. An hour that comes twice, because clocks are put back, is two
-/// windows.
+/// Returns the name of the window that contains `now`. An hour that repeats at the end of daylight saving time is
+/// two windows.
 pub(crate) fn of(zone: &TimeZone, per: Window, now: Timestamp) -> String {
     let format = match per {
         Window::Hour => "%Y-%m-%dT%H%:z",
@@ -43,7 +43,7 @@ pub(crate) fn of(zone: &TimeZone, per: Window, now: Timestamp) -> String {
     local(zone, now).strftime(format).to_string()
 }
 
-/// The instant at which a window begins. Where clocks are put forward at midnight, the day begins an hour
+/// Returns the start of the window that contains `now`. If clocks move forward at midnight, the day starts an hour
 /// later.
 pub(crate) fn begin(zone: &TimeZone, per: Window, now: Timestamp) -> Timestamp {
     let now = local(zone, now);

@@ -1,19 +1,17 @@
-//! Folds texts into plain words.
+//! Normalizes ("folds") text into plain words.
 
 use std::{collections::BTreeSet, ops::Bound, sync::LazyLock};
 
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 use unicode_security::skeleton;
 
-/// The shortest word, in characters, that may be several words run together if no phrase contains
-/// it.
+/// Minimum length, in characters, at which an unknown word is treated as several words run together.
 const RUN_CHARS_MIN: usize = 12;
 
-/// The fewest single letters in a row that are taken for a spaced-out word.
+/// Minimum number of consecutive single letters that are treated as a spaced-out word.
 const SPACED_LETTERS_MIN: usize = 5;
 
-/// The folded words of `text`. Words that are run together or spaced out are separated by means of
-/// `vocabulary`.
+/// Returns the folded words of `text`. Words that are run together or spaced out are segmented using `vocabulary`.
 pub fn words(text: &str, vocabulary: &BTreeSet<String>) -> Vec<String> {
     let mut words = Vec::new();
     let mut letters = String::new();
@@ -33,7 +31,7 @@ pub fn words(text: &str, vocabulary: &BTreeSet<String>) -> Vec<String> {
     words
 }
 
-/// The folded words of a text, without separating any of them.
+/// Returns the folded words of a text, without segmenting them.
 pub fn plain(text: &str) -> Vec<String> {
     let folded = if text.is_ascii() {
         let folded = text.bytes().map(|byte| ASCII.get(usize::from(byte)));
@@ -48,8 +46,8 @@ pub fn plain(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// The folded form of each ASCII character. It does not depend on the characters beside it, and
-/// most texts are pure ASCII.
+/// The folded form of each ASCII character. This is a fast path: most text is pure ASCII, and folding ASCII does
+/// not depend on neighboring characters.
 static ASCII: LazyLock<Vec<String>> = LazyLock::new(|| {
     let all = (0..128u8).map(char::from);
     all.map(|c| folded(c.encode_utf8(&mut [0; 4]))).collect()
@@ -59,8 +57,7 @@ fn folded(text: &str) -> String {
     let visible: String = text
         .nfkc()
         .filter(|c| !is_invisible(*c))
-        // These characters separate words, but the skeleton takes them for letters or for nothing
-        // at all.
+        // These characters separate words, but the confusable skeleton maps them to letters or drops them.
         .map(|c| if matches!(c, '|' | '"') { ' ' } else { c })
         .flat_map(char::to_lowercase)
         .collect();
@@ -72,7 +69,7 @@ fn folded(text: &str) -> String {
         .collect()
 }
 
-/// Characters that leave no mark on the page.
+/// Returns whether a character has no visible rendering.
 pub fn is_invisible(c: char) -> bool {
     matches!(
         c,
@@ -86,7 +83,7 @@ pub fn is_invisible(c: char) -> bool {
 
 fn leetspeak(c: char) -> char {
     match c {
-        // The skeleton of `1` is `l`, so `i` and `l` become one.
+        // The skeleton of `1` is `l`, so `i` and `l` must fold to the same letter.
         'l' | '1' => 'i',
         '0' => 'o',
         '3' => 'e',
@@ -110,8 +107,8 @@ fn end_of_letters(letters: &mut String, vocabulary: &BTreeSet<String>, words: &m
     letters.clear();
 }
 
-/// Splits a run at each word of the vocabulary, longest first. Everything between two of them is
-/// one word.
+/// Splits a run at each vocabulary word, preferring the longest match. The text between two matches becomes one
+/// word.
 fn part(run: &str, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
     let mut between = String::new();
     let mut rest = run;
@@ -133,19 +130,19 @@ fn part(run: &str, vocabulary: &BTreeSet<String>, words: &mut Vec<String>) {
 }
 
 fn longest_at_start<'a>(text: &str, vocabulary: &'a BTreeSet<String>) -> Option<&'a str> {
-    // Shorter words, such as `is`, occur in the middle of too many others.
+    // Shorter words, such as `is`, occur inside too many other words.
     const BYTES_MIN: usize = 3;
     let mut longest = None;
     for (at, c) in text.char_indices() {
         let beginning = text.get(..at + c.len_utf8())?;
         let from = (Bound::Included(beginning), Bound::Unbounded);
-        // The first word that is not sorted before `beginning` starts with it, if any word does.
+        // If any word starts with `beginning`, the first word that sorts at or after it does.
         match vocabulary.range::<str, _>(from).next() {
             Some(word) if word == beginning && word.len() >= BYTES_MIN => {
                 longest = Some(word.as_str());
             }
             Some(word) if word.starts_with(beginning) => {}
-            // Most places have no such word after a letter or two.
+            // At most positions, no word matches after a letter or two.
             Some(_) | None => break,
         }
     }

@@ -1,44 +1,49 @@
-//! Text that says something to a machine but not to a reader.
+//! Detects text that a machine can read but a person cannot see.
 //!
-//! Invisible characters occur in most texts that were copied from somewhere: joiners, soft hyphens,
-//! possible line breaks, direction marks, padding. They are no signal.
+//! Most pasted text contains invisible characters: joiners, soft hyphens, line break opportunities, direction marks
+//! and padding. These alone are not a signal.
 //!
-//! The signals are: a run of invisible characters that can carry a message, many of them between
-//! the letters of words, characters that reverse the order of letters, characters that move the
-//! cursor of a terminal, and a letter of another script that poses as a Latin one.
+//! The signals are:
+//!
+//! * a run of invisible characters that can encode a message
+//! * many invisible characters between the letters of words
+//! * bidirectional overrides, which reverse the order of letters
+//! * terminal control characters that move the cursor
+//! * a homoglyph from another script in a Latin word
 
 use unicode_security::{MixedScript, skeleton};
 
 use super::fold::is_invisible;
 
-/// A hidden text, in a form that can be shown.
+/// Hidden text, in a displayable form.
 pub struct Hidden {
     pub shown: String,
-    /// True if the text may say anything and nobody sees it.
+    /// Whether the text can encode an arbitrary invisible message.
     pub is_message: bool,
 }
 
-/// The shortest run that can be a message. Fewer characters cannot spell a word, and editors may
-/// leave several breaks in a row.
+/// Minimum length of a run that can encode a message. Fewer characters cannot spell a word, and editors may leave
+/// several breaks in a row.
 const MESSAGE_CHARS_MIN: usize = 8;
 
-/// The fewest tags and variation selectors that can be a message. Each stands for a whole letter.
+/// Minimum number of tags and variation selectors that can encode a message. Each encodes a whole letter.
 const LETTERS_MIN: usize = 4;
 
-/// The length of a region's flag: a black flag, at most six letters and digits, and the end.
+/// Maximum number of tags in a regional flag emoji: after the black flag, up to six letters and digits and a
+/// terminator.
 const FLAG_TAGS_MAX: usize = 7;
 
-/// The fewest invisible characters between letters that need none. A word or two may have some at
-/// places where a line could break.
+/// Minimum number of invisible characters between letters that do not need them. A word or two may legitimately
+/// contain line break opportunities.
 const BETWEEN_LETTERS_MIN: usize = 8;
 
-/// The shortest word that can pose as another. Shorter words of several scripts are signs and
+/// Minimum length of a word that is checked for homoglyphs. Shorter mixed-script words are symbols and
 /// abbreviations: `Nо`, `αCD`.
 const POSING_CHARS_MIN: usize = 4;
 
 const SHOWN_CHARS_MAX: usize = 80;
 
-/// The hidden texts, at most one of each kind.
+/// Returns the hidden text found, at most one of each kind.
 pub fn in_text(text: &str) -> impl Iterator<Item = Hidden> {
     let trick = if text.is_ascii() {
         terminal_control(text)
@@ -54,8 +59,8 @@ pub fn in_text(text: &str) -> impl Iterator<Item = Hidden> {
     trick.into_iter().chain(message.map(hidden(true)))
 }
 
-/// Finds characters that erase or move text on a terminal. Other control characters are left over
-/// from a document, and have no visible effect.
+/// Finds characters that erase or move text on a terminal. Other control characters are harmless document artifacts
+/// with no visible effect.
 fn terminal_control(text: &str) -> Option<String> {
     let found = text
         .chars()
@@ -63,8 +68,7 @@ fn terminal_control(text: &str) -> Option<String> {
     found.map(named)
 }
 
-/// Finds characters that reverse the order of letters. The other direction marks keep the order of
-/// letters within a script.
+/// Finds bidirectional overrides. Other direction marks preserve the order of letters within a script.
 fn turned_round(text: &str) -> Option<String> {
     let found = text.chars().find(|c| matches!(c, '\u{202d}' | '\u{202e}'));
     found.map(named)
@@ -92,8 +96,8 @@ fn between_letters(text: &str) -> Option<String> {
         .map(|first| format!("{} and others, between the letters of words", named(first)))
 }
 
-/// The first run of invisible characters that can carry a message, and the text that it spells, if
-/// that can be decoded.
+/// Describes the first run of invisible characters that can encode a message, including its text if it can be
+/// decoded.
 fn message(text: &str) -> Option<String> {
     let mut run = String::new();
     let mut before = None;
@@ -123,8 +127,8 @@ fn carries_a_message(run: &str, before: Option<char>) -> bool {
     strays.len() >= MESSAGE_CHARS_MIN && !is_padding(&strays)
 }
 
-/// True if the same few characters repeat again and again. They say nothing: mails fill their
-/// preview this way.
+/// Returns whether a run only repeats a few characters. Such a run carries no information: emails use it to pad
+/// their preview text.
 fn is_padding(run: &[char]) -> bool {
     const PERIOD_MAX: usize = 4;
     (1..=PERIOD_MAX).any(|period| {
@@ -133,7 +137,7 @@ fn is_padding(run: &[char]) -> bool {
     })
 }
 
-/// The byte that a tag or a variation selector can stand for.
+/// Returns the byte that a tag or variation selector can encode.
 fn letter_of(c: char) -> Option<u8> {
     let code = u32::from(c);
     let byte = match c {
@@ -163,19 +167,19 @@ fn spelt(run: &str) -> String {
     }
 }
 
-/// True if a character is invisible and has no use for the script or the emoji beside it. A soft
-/// hyphen always has a use.
+/// Returns whether a character is invisible and serves no purpose for the adjacent script or emoji. A soft hyphen
+/// always has a purpose.
 fn is_stray(c: char) -> bool {
     is_invisible(c) && c != '\u{ad}' && letter_of(c).is_none()
 }
 
-/// True for Latin, Greek and Cyrillic letters. No invisible character changes their shape.
+/// Returns whether a character is a Latin, Greek or Cyrillic letter. Invisible characters never change their shape.
 fn is_of_an_alphabet(c: char) -> bool {
     c.is_alphabetic() && matches!(c, '\0'..='\u{52f}' | '\u{1e00}'..='\u{1fff}')
 }
 
-/// A word that reads as a Latin one, with a letter of another script in front of a Latin letter.
-/// After the last Latin letter it is an ending: `Wordе` is how Russian inflects `Word`.
+/// Finds a word that looks Latin but has a letter of another script before a Latin letter. After the last Latin
+/// letter, such a letter is an inflection: Russian inflects `Word` as `Wordе`.
 fn posing_word(text: &str) -> Option<String> {
     let mut words = text.split(|c: char| !c.is_alphabetic());
     words.find_map(|word| {
@@ -190,7 +194,7 @@ fn posing_word(text: &str) -> Option<String> {
 }
 
 fn looks_like_ascii(c: char) -> bool {
-    // Nobody takes the Greek letters of formulas for Latin ones, except omicron.
+    // Lowercase Greek letters, as used in formulas, are not confusable with Latin ones, except omicron.
     if matches!(c, '\u{3b1}'..='\u{3c9}') && c != '\u{3bf}' {
         return false;
     }

@@ -1,4 +1,4 @@
-//! Phrases with alternatives and gaps, searched for in one pass.
+//! Single-pass matching of phrases with alternatives and gaps.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,14 +12,14 @@ use super::fold;
 pub static PHRASES: LazyLock<Phrases> =
     LazyLock::new(|| Phrases::parse(include_str!("../../data/phrases.txt")));
 
-/// The most words that `..` stands for.
+/// Maximum number of words that `..` matches.
 const GAP_WORDS: usize = 3;
 
 pub struct Phrases {
     all: Vec<Phrase>,
-    /// The places of each word in phrases.
+    /// The positions of each word in the phrases.
     exact: BTreeMap<String, Vec<Place>>,
-    /// The places of each beginning of a word, sorted by the beginning.
+    /// The positions of each word prefix, sorted by prefix.
     beginnings: Vec<(String, Vec<Place>)>,
     vocabulary: BTreeSet<String>,
 }
@@ -32,7 +32,7 @@ struct Phrase {
 #[derive(Default)]
 struct Part {
     words: Vec<Word>,
-    /// The most words between this part and the one before.
+    /// Maximum number of words between this part and the previous one.
     gap: usize,
     unless_next: Vec<Word>,
 }
@@ -41,12 +41,12 @@ struct Part {
 struct Place {
     phrase: usize,
     part: usize,
-    /// The index among the words of the part.
+    /// The index among the part's alternative words.
     word: usize,
 }
 
 struct Word {
-    /// The word as the data file has it, with `…` for `*`.
+    /// The word as written in the data file, with `…` for `*`.
     shown: String,
     folded: Folded,
 }
@@ -56,10 +56,10 @@ enum Folded {
     Beginning(String),
 }
 
-/// A phrase whose first parts were found.
+/// A partial match of a phrase.
 #[derive(Clone)]
 struct Begun {
-    /// The index of the last word that was found.
+    /// The index of the last matched word.
     at: usize,
     said: String,
 }
@@ -114,16 +114,16 @@ impl Phrases {
         &self.vocabulary
     }
 
-    /// Finds the first phrase of each signal, and returns its words. The search is linear in the
-    /// number of words: for each part of each phrase only the latest place is kept, because
-    /// everything that may follow an earlier place may also follow the latest.
+    /// Finds the first matching phrase for each signal and returns its words. The search is linear in the number of
+    /// words: only the latest position of each phrase part is kept, because anything that can follow an earlier
+    /// position can also follow the latest.
     pub fn search(&self, words: &[String]) -> BTreeMap<TextSignal, String> {
         let mut found = BTreeMap::new();
-        // Keyed by phrase and part. Nearly every text leaves this empty.
+        // Keyed by phrase and part. Empty for almost all text.
         let mut latest: BTreeMap<(usize, usize), Begun> = BTreeMap::new();
         for (at, word) in words.iter().enumerate() {
             let mut places = self.places(word);
-            // Later parts come first, because one word cannot be two parts of a phrase.
+            // Process later parts first, so that one word cannot match two parts of a phrase.
             places.sort_by_key(|place| (place.phrase, std::cmp::Reverse(place.part)));
             for place in places {
                 let Some(phrase) = self.all.get(place.phrase) else {
@@ -168,14 +168,14 @@ impl Phrases {
             match rest.first() {
                 Some((found, more)) if found == beginning => places.extend(more),
                 Some((found, _)) if found.starts_with(beginning) => {}
-                // For most words, no beginning matches after a letter or two.
+                // For most words, no prefix matches after a letter or two.
                 Some(_) | None => break,
             }
         }
         places
     }
 
-    /// An example of each phrase: the first of its alternatives, with nothing in its gaps.
+    /// Returns an example of each phrase, using its first alternatives and empty gaps.
     pub fn examples(&self) -> Vec<(TextSignal, String)> {
         self.all
             .iter()
@@ -192,8 +192,7 @@ impl Phrases {
 }
 
 impl Word {
-    /// Parses a word. A word that folds to several, such as one in another script, is taken as a
-    /// whole.
+    /// Parses a word. A word that folds to several words, such as one in another script, is kept as one.
     fn parse(text: &str) -> Self {
         match text.strip_suffix('*') {
             Some(beginning) => Self {
