@@ -1,4 +1,4 @@
-//! Loading one aggregate as the fold of its events.
+//! Loads an aggregate by folding its events.
 
 use contracts::{
     events::RULES,
@@ -17,29 +17,30 @@ use journal::{
 
 /// The fold of one aggregate's events.
 pub trait Aggregate: Sized + Send {
-    /// Set if this many of the last events are sufficient to restore the state, however long the history is.
+    /// The number of most recent events that suffice to restore the state, if that does not depend on the length of
+    /// the history.
     const RESTORED_FROM_LAST: Option<usize> = None;
 
     fn empty() -> Self;
     #[must_use]
     fn evolve(self, recorded: &Recorded) -> Self;
     fn head(&self) -> Option<&Head>;
-    /// The reason why no event may follow. Present only if the history does not hold together.
+    /// Returns why the history is corrupt, if it is. No events may be appended to a corrupt history.
     fn corruption(&self) -> Option<String> {
         None
     }
 
-    /// The latest catalogue position that any of the aggregate's events was decided on.
+    /// Returns the latest catalog position that any of the aggregate's events was decided against.
     fn catalogue(&self) -> u64 {
         0
     }
 
-    /// The trace that the aggregate's events belong to, if the first event names one.
+    /// Returns the trace that the aggregate's events belong to, if the first event specifies one.
     fn traceparent(&self) -> Option<&str> {
         None
     }
 
-    /// The `tracestate` that belongs to the `traceparent`.
+    /// Returns the `tracestate` that accompanies the `traceparent`.
     fn tracestate(&self) -> Option<&str> {
         None
     }
@@ -182,8 +183,8 @@ impl Aggregate for Notices {
     }
 }
 
-/// Loads the fold up to at least `version`. The leader is asked if the nearest replica lags behind
-/// that version, or if `version` is 0.
+/// Loads the fold up to at least `version`. Reads from the leader if the nearest replica has not reached that
+/// version, or if `version` is 0.
 pub async fn load<A: Aggregate>(
     journal: &dyn Journal,
     aggregate: &AggregateId,
@@ -198,7 +199,8 @@ pub async fn load<A: Aggregate>(
     Ok(loaded)
 }
 
-/// Loads the fold up to a delivered event. Only the events before it are read: the event itself is at hand.
+/// Loads the fold up to a delivered event. Only the preceding events are read, because the caller already has the
+/// event itself.
 pub async fn up_to<A: Aggregate>(
     journal: &dyn Journal,
     aggregate: &AggregateId,
@@ -227,9 +229,8 @@ pub async fn confirmed<A: Aggregate>(
 
 /// Reads the events after `head`, up to the leader's last one.
 ///
-/// Returns `None` if the whole history has to be read again. That is so if nothing is known yet, if
-/// the connection was lost since `epoch` (the last known events may be gone), or if `head` does not
-/// fit the stored events.
+/// Returns `None` if the whole history must be reloaded: if there is no `head`, if the connection was lost since
+/// `epoch` (the last known events may have been lost), or if `head` does not match the stored events.
 pub async fn events_after(
     journal: &dyn Journal,
     aggregate: &AggregateId,
@@ -260,7 +261,7 @@ pub async fn events_after(
     }
 }
 
-/// Refuses events that were decided by newer rules than this binary's: it cannot continue such a history.
+/// Rejects an event decided under a newer rules version than this binary's, which cannot continue such a history.
 pub fn known(recorded: &Recorded) -> Result<(), LoadError> {
     if recorded.event.rules() > RULES {
         let subject = recorded.subject.to_string();
@@ -277,7 +278,8 @@ pub(crate) fn fold<A: Aggregate>(events: &[(Position, Recorded)]) -> Result<A, L
     })
 }
 
-/// Fails if the leader has not caught up yet: a delivered event is always stored.
+/// Fails if the state has not reached `version`. A delivered event is always stored, so this means that the leader
+/// is lagging.
 pub(crate) fn check_reached<A: Aggregate>(
     state: &A,
     aggregate: &AggregateId,
@@ -287,10 +289,11 @@ pub(crate) fn check_reached<A: Aggregate>(
         return Ok(());
     }
     let doing = format!("load `{aggregate}` up to version {version}");
-    Err(Unavailable::new(doing, "the leader is behind what was delivered").into())
+    Err(Unavailable::new(doing, "the leader is behind the delivered event").into())
 }
 
-/// A corrupt aggregate folds no further events, so no version is out of its reach.
+/// Returns `true` if the state has reached `version`. A corrupt aggregate folds no further events, so it counts as
+/// having reached every version.
 fn has_reached<A: Aggregate>(state: &A, version: u64) -> bool {
     state.version() >= version || state.corruption().is_some()
 }

@@ -1,5 +1,5 @@
-//! The fold of the catalogue stream. It is kept in memory, and confirmed with the stream's leader
-//! before every decision that uses it.
+//! The fold of the catalog stream. It is kept in memory and confirmed with the stream's leader before every
+//! decision that uses it.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::aggregate;
 /// The maximum number of events in one read.
 const BATCH: usize = 256;
 
-/// The catalogue of this process, shared by all its deciders.
+/// This process's copy of the catalog, shared by all its deciders.
 pub struct Follower {
     journal: Arc<dyn Journal>,
     state: Mutex<State>,
@@ -22,14 +22,14 @@ pub struct Follower {
 
 struct State {
     catalogue: Arc<Catalogue>,
-    /// The start of the last successful confirmation.
+    /// When the last successful confirmation started.
     confirmed: Option<Instant>,
-    /// The start of the last failed confirmation, and its error.
+    /// When the last failed confirmation started, and its error.
     failed: Option<(Instant, FollowError)>,
     epoch: u64,
 }
 
-/// The catalogue up to its leader's last sequence, as of a confirmation that began at `begun`.
+/// The catalog up to the leader's last sequence, as of a confirmation that started at `begun`.
 #[derive(Debug, Clone)]
 pub struct Confirmed {
     pub catalogue: Arc<Catalogue>,
@@ -40,21 +40,21 @@ pub struct Confirmed {
 pub enum FollowError {
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
-    #[error("the catalogue holds an event that this version does not know: upgrade (`{0}`)")]
+    #[error("the catalog contains an event that this version does not recognize: upgrade (`{0}`)")]
     Newer(String),
-    #[error("the catalogue cannot be read at `{subject}`: {reason}")]
+    #[error("cannot read the catalog at `{subject}`: {reason}")]
     Unreadable { subject: String, reason: String },
-    /// The log was restored to a state before events that this process has read. Only a restart is safe.
-    #[error("the catalogue ends at {end}, before {seen} that was read from it")]
+    /// The log was restored to a point before events that this process has already read. The process must restart.
+    #[error("the catalog ends at sequence {end}, but this process has already read up to {seen}")]
     CutBack { end: u64, seen: u64 },
 }
 
 impl FollowError {
-    /// A copy of the error for another caller that waited for the same confirmation.
+    /// Copies the error for another caller that waited for the same confirmation.
     fn again(&self) -> Self {
         match self {
             Self::Unavailable(error) => {
-                let doing = "confirm the catalogue";
+                let doing = "confirm the catalog";
                 Self::Unavailable(Unavailable::new(doing, chain(error)).refused(error.is_refused()))
             }
             Self::Newer(subject) => Self::Newer(subject.clone()),
@@ -84,11 +84,11 @@ impl Follower {
         }
     }
 
-    /// Returns the catalogue as of a confirmation that began after `earliest`. It reaches at least
-    /// the position `at_least`, which a leader had by then.
+    /// Returns the catalog as of a confirmation that started after `earliest`. It extends at least to position
+    /// `at_least`, which a leader had reached by then.
     ///
-    /// Concurrent callers share one confirmation, and its failure too: if each made its own
-    /// attempt, each would wait for all the others.
+    /// Concurrent callers share one confirmation, including its failure. With separate attempts, each caller would
+    /// have to wait for all the others.
     pub async fn confirm_since(
         &self,
         earliest: Instant,
@@ -116,9 +116,11 @@ impl Follower {
                 state.epoch = epoch;
                 let end = state.catalogue.sequence();
                 if end < at_least {
-                    // A deposed leader that does not know it yet gives such an answer.
-                    let behind = format!("it ends at {end}, before {at_least} that was decided on");
-                    return Err(Unavailable::new("confirm the catalogue", behind).into());
+                    // This happens when a leader has been replaced but does not know it yet.
+                    let behind = format!(
+                        "the catalog ends at sequence {end}, but an earlier decision used sequence {at_least}"
+                    );
+                    return Err(Unavailable::new("confirm the catalog", behind).into());
                 }
                 let catalogue = Arc::clone(&state.catalogue);
                 Ok(Confirmed { catalogue, begun })
@@ -130,7 +132,7 @@ impl Follower {
         }
     }
 
-    /// The catalogue of [`Self::confirm_since`].
+    /// Returns only the catalog from [`Self::confirm_since`].
     pub async fn confirmed_since(&self, earliest: Instant) -> Result<Arc<Catalogue>, FollowError> {
         Ok(self.confirm_since(earliest, 0).await?.catalogue)
     }
@@ -158,9 +160,9 @@ pub async fn fold_to(
         let after = catalogue.sequence();
         let entries = journal.read(StreamId::Catalogue, after, BATCH).await?;
         if entries.is_empty() {
-            // The log was cut back meanwhile. No decision is made on a catalogue that cannot be confirmed.
+            // The log was truncated in the meantime. Never decide against a catalog that cannot be confirmed.
             return Err(Unavailable::new(
-                "read the catalogue up to its leader's last sequence",
+                "read the catalog up to its leader's last sequence",
                 "the stream ends before that sequence",
             )
             .into());

@@ -1,4 +1,4 @@
-//! The only place where the clock and the random source are read.
+//! The only module that reads the clock and the random source.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 #[cfg(feature = "failpoints")]
@@ -10,24 +10,24 @@ use contracts::{
 };
 use uuid::{Builder, Uuid};
 
-/// Time and randomness for one process: real ones, or those of a simulation.
+/// A process's source of time and randomness, either real or simulated.
 pub trait Ambient: Send + Sync {
     fn now(&self) -> Timestamp;
 
-    /// 32 unpredictable bytes.
+    /// Returns 32 unpredictable bytes.
     fn random_bytes(&self) -> [u8; 32];
 
-    /// A new id for an execution without an idempotency key. Such ids sort by creation time.
+    /// Generates an ID for an execution without an idempotency key. These IDs sort by creation time.
     fn execution_id(&self) -> ExecutionId {
         ExecutionId::of(self.ordered_uuid())
     }
 
-    /// A new id for this run of the process.
+    /// Generates an ID for this run of the process.
     fn incarnation(&self) -> Incarnation {
         Incarnation::of(self.ordered_uuid())
     }
 
-    /// A `UUIDv7`.
+    /// Generates a `UUIDv7`.
     fn ordered_uuid(&self) -> Uuid {
         let millis = u64::try_from(self.now().as_millis()).unwrap_or(0);
         let [a, b, c, d, e, f, g, h, i, j, ..] = self.random_bytes();
@@ -35,13 +35,13 @@ pub trait Ambient: Send + Sync {
     }
 }
 
-/// The machine's own clock and random source.
+/// The system clock and random source.
 pub struct System;
 
 impl Ambient for System {
     #[expect(
         clippy::disallowed_methods,
-        reason = "deciders are told the time that is read here"
+        reason = "this is where the time passed to deciders is read"
     )]
     fn now(&self) -> Timestamp {
         let since = SystemTime::now()
@@ -53,21 +53,21 @@ impl Ambient for System {
 
     #[expect(
         clippy::expect_used,
-        reason = "no secret is made without a random source, and no process goes on without one"
+        reason = "secrets require a random source, so the process cannot continue without one"
     )]
     fn random_bytes(&self) -> [u8; 32] {
         let mut bytes = [0; 32];
-        getrandom::fill(&mut bytes).expect("the machine has a random source");
+        getrandom::fill(&mut bytes).expect("the system random source is available");
         bytes
     }
 }
 
-/// The number of milliseconds by which a test has moved this process's clock. The value is read
-/// from the file that `CONTROL_PLANE_CLOCK_OFFSET_FILE` names, and may change at any time.
+/// Returns the offset in milliseconds that a test has applied to this process's clock. It is read from the file
+/// specified by `CONTROL_PLANE_CLOCK_OFFSET_FILE` and may change at any time.
 #[cfg(feature = "failpoints")]
 #[expect(
     clippy::disallowed_methods,
-    reason = "a test steps it from outside, in a build that is never released"
+    reason = "tests adjust the clock externally, in a build that is never released"
 )]
 fn stepped() -> i64 {
     static FILE: LazyLock<Option<OsString>> =

@@ -1,5 +1,5 @@
-//! The loop of planner and verifier: consume, fold, decide and append until the decider yields
-//! nothing, then acknowledge.
+//! The processing loop of the planner and verifier: consume, fold, decide and append until the decider returns no
+//! events, then acknowledge.
 
 use std::sync::Arc;
 
@@ -30,11 +30,11 @@ use crate::{
     write::{self, WriteError, Writer},
 };
 
-/// The number of messages of one consumer that are handled at once. Each spends most of its time
-/// waiting for the broker.
+/// The number of messages per consumer that are handled concurrently. Each spends most of its time waiting for the
+/// broker.
 const CONCURRENT_MAX: usize = 64;
 
-/// A service's reaction to a message.
+/// A service's message handler.
 #[async_trait]
 pub trait Handle: Send + Sync + 'static {
     async fn handle(&self, host: &Host, wake: Wake, received: Instant) -> Result<(), Trouble>;
@@ -54,7 +54,7 @@ pub async fn run(
         consumers.spawn(consume(Arc::clone(&host), deliveries, counted, handler));
     }
     while let Some(ended) = consumers.join_next().await {
-        // A panic in one consumer ends the whole service, so that it restarts in a clean state.
+        // A panic in one consumer stops the whole service so that it restarts in a clean state.
         match ended {
             Ok(result) => result?,
             Err(error) => return Err(journal::Unavailable::new("consume", error)),
@@ -63,8 +63,8 @@ pub async fn run(
     Ok(())
 }
 
-/// Creates all consumers before any message is handled, so that a process that is killed early
-/// leaves no incomplete set of them.
+/// Creates all consumers before any message is handled, so that a process killed early does not leave an incomplete
+/// set.
 pub async fn consume_all(
     host: &Host,
     specs: impl IntoIterator<Item = ConsumerSpec>,
@@ -86,14 +86,14 @@ async fn consume(
     let mut working: JoinSet<()> = JoinSet::new();
     loop {
         let full = working.len() >= CONCURRENT_MAX;
-        // `biased` polls the branches in a fixed order, so that a simulated run can be repeated exactly.
+        // `biased` polls the branches in a fixed order, which keeps simulations deterministic.
         let delivery = tokio::select! {
             biased;
             () = host.shutdown.cancelled() => break,
             Some(ended) = working.join_next() => match ended {
                 Ok(()) => continue,
-                // A panic ends the whole service, so that it restarts in a clean state.
-                Err(error) => return Err(journal::Unavailable::new("go on", error)),
+                // A panic stops the whole service so that it restarts in a clean state.
+                Err(error) => return Err(journal::Unavailable::new("continue", error)),
             },
             delivery = deliveries.next(), if !full => delivery,
         };
@@ -136,14 +136,14 @@ async fn handle(
     received: Instant,
 ) -> Result<(), Trouble> {
     match Wake::of(&delivery.message, delivery.epoch) {
-        // A resolved incident that is about no execution wakes nobody.
+        // A resolved incident that does not concern an execution triggers nothing.
         Some(wake) if wake.aggregate.kind() == AggregateKind::Incident => Ok(()),
         Some(wake) => handler.handle(host, wake, received).await,
         None => Err(unreadable(&delivery.message)),
     }
 }
 
-/// A decision that rests on more than the aggregate, the catalogue and the time, and reads it first.
+/// A decider that must read additional data beyond the aggregate, the catalog and the time.
 #[async_trait]
 pub trait Decide<A>: Send + Sync {
     async fn decide(
@@ -155,7 +155,7 @@ pub trait Decide<A>: Send + Sync {
     ) -> Result<Vec<Event>, Trouble>;
 }
 
-/// A decision that reads nothing.
+/// A decider that performs no reads.
 struct Pure<D>(D);
 
 #[async_trait]
@@ -175,8 +175,8 @@ where
     }
 }
 
-/// Decides and appends for one aggregate until its decider yields nothing, then arms the timers
-/// that it waits for.
+/// Decides and appends for one aggregate until its decider returns no events, then schedules the timers that it is
+/// waiting for.
 pub async fn settle<A, D, W>(
     host: &Host,
     wake: &Wake,
@@ -193,7 +193,7 @@ where
     settle_by(host, wake, received, tracked, &Pure(decide), waits).await
 }
 
-/// Like [`settle`], for a decision that reads something first. `tracked` may be left from an earlier wake-up.
+/// Like [`settle`], but for a decider that performs reads. `tracked` may be reused from an earlier message.
 pub async fn settle_by<A, W>(
     host: &Host,
     wake: &Wake,
@@ -210,8 +210,8 @@ where
     if let Some(event) = &wake.event {
         tracked.take(host, event, wake.epoch, received);
     }
-    // The fold and the catalogue are requested at the same time. The loop below asks for the
-    // catalogue again, and by then it is confirmed.
+    // Load the fold and confirm the catalog concurrently. The loop below requests the catalog again and gets the
+    // cached confirmation.
     let catalogue = host.catalogue.confirm_since(received, 0);
     let (read, _) = join(tracked.refresh(host, aggregate, wake.version), catalogue).await;
     read?;
@@ -274,10 +274,11 @@ where
     Ok(())
 }
 
-/// The instant after which the catalogue must be confirmed for a decision.
+/// Returns the time after which the catalog must have been confirmed for a decision.
 ///
-/// Usually this is the receipt of the message. If the fold holds newer events, it is now: one of them
-/// may be what needs the decision, and the catalogue must be confirmed after that event was stored.
+/// This is usually when the message was received. If the fold contains newer events, it is the current time,
+/// because one of them may be what requires the decision, and the catalog must be confirmed after that event was
+/// stored.
 fn facts_since<A: Aggregate>(state: &A, wake: &Wake, received: Instant) -> Instant {
     if state.version() > wake.version {
         Instant::now()
@@ -286,7 +287,7 @@ fn facts_since<A: Aggregate>(state: &A, wake: &Wake, received: Instant) -> Insta
     }
 }
 
-/// The trace of the request that woke the aggregate.
+/// Returns the trace context of the request that triggered the aggregate.
 fn trace(wake: &Wake) -> (Option<&str>, Option<&str>) {
     let asked = wake.event.as_ref().map(|event| &event.attributes);
     (

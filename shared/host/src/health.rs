@@ -1,7 +1,7 @@
-//! The reasons why a process cannot do its work.
+//! The reasons why a process is not ready.
 //!
-//! Anyone may read them, so they name nothing of a workspace: a [`Why`] consists only of fixed
-//! words and positions in the log. The details are in the log output of the process.
+//! They are public, so they contain no workspace data: a [`Why`] consists only of static text and log positions.
+//! The details are in the process's log output.
 
 use std::{
     collections::BTreeMap,
@@ -14,15 +14,15 @@ use contracts::position::{Position, Positions, StreamId};
 use journal::fault::Fault;
 use tokio::time::Instant;
 
-/// The time after which a reason expires unless it is reported again. A message that is put off
-/// returns sooner than that.
+/// The time after which a reason expires unless it is reported again. A postponed message is retried sooner than
+/// this.
 const STANDS: Duration = Duration::from_secs(10);
 
-/// The reasons why a service is not ready, by topic. An empty map means ready.
+/// The reasons why a service is not ready, by topic. An empty map means that it is ready.
 #[derive(Debug, Clone, Default)]
 pub struct Health(Arc<Mutex<BTreeMap<&'static str, Reason>>>);
 
-/// A reason why a service is not ready, in words that anyone may read.
+/// A reason why a service is not ready, safe to expose publicly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Why {
     said: &'static str,
@@ -47,7 +47,7 @@ impl Why {
         Self { place, ..self }
     }
 
-    /// Names the stream, if it is known.
+    /// Adds the stream, if it is known.
     #[must_use]
     pub fn within(self, stream: Option<StreamId>) -> Self {
         let place = stream.map(Place::In);
@@ -67,7 +67,7 @@ impl fmt::Display for Why {
         match &self.place {
             None => Ok(()),
             Some(Place::At(Position { stream, sequence })) => {
-                write!(f, " (at {sequence} of `{}`)", stream.name())
+                write!(f, " (at sequence {sequence} of `{}`)", stream.name())
             }
             Some(Place::In(stream)) => write!(f, " (in `{}`)", stream.name()),
             Some(Place::Between(from, to)) => write!(f, " (from `{from}` to `{to}`)"),
@@ -78,17 +78,17 @@ impl fmt::Display for Why {
 impl From<Fault> for Why {
     fn from(fault: Fault) -> Self {
         match fault {
-            Fault::Unreachable => Self::of("the broker cannot be reached"),
+            Fault::Unreachable => Self::of("the broker is unreachable"),
             Fault::Down(stream) => {
-                let said = "JetStream does not answer for a stream: it is off, or has no leader";
+                let said =
+                    "a stream is unavailable: JetStream is disabled, or the stream has no leader";
                 Self::of(said).within(stream)
             }
             Fault::Full(stream) => {
-                let said =
-                    "JetStream stores no more in a stream: the broker's disk or a limit is full";
+                let said = "a stream cannot store more messages: the broker's disk is full, or a limit was reached";
                 Self::of(said).within(Some(stream))
             }
-            Fault::Unheard => Self::of("a consumer is gone, and cannot be made again yet"),
+            Fault::Unheard => Self::of("a consumer is missing and cannot be recreated yet"),
         }
     }
 }
@@ -96,12 +96,12 @@ impl From<Fault> for Why {
 #[derive(Debug, Clone)]
 struct Reason {
     why: Why,
-    /// The expiry of the reason. Without one it stands until it is withdrawn.
+    /// When the reason expires. If `None`, it persists until it is cleared.
     until: Option<Instant>,
 }
 
 impl Health {
-    /// Reports a reason that stands until [`Self::ready`] is called for the topic.
+    /// Reports a reason that persists until [`Self::ready`] is called for the topic.
     pub fn unready(&self, topic: &'static str, why: Why) {
         self.reasons().insert(topic, Reason { why, until: None });
     }
@@ -119,7 +119,7 @@ impl Health {
         self.reasons().remove(topic);
     }
 
-    /// The current reasons, by topic.
+    /// Returns the current reasons, by topic.
     pub fn standing(&self) -> BTreeMap<&'static str, Why> {
         let now = Instant::now();
         let mut reasons = self.reasons();
@@ -131,7 +131,7 @@ impl Health {
     }
 
     fn reasons(&self) -> MutexGuard<'_, BTreeMap<&'static str, Reason>> {
-        // A panic cannot leave this map half-changed, so a poisoned lock is safe to use.
+        // A panic cannot leave this map partially updated, so a poisoned lock is safe to use.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

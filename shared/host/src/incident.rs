@@ -1,5 +1,5 @@
-//! Incidents: faults that an operator has to look at. An incident is stored before the message that
-//! revealed it is acknowledged.
+//! Incidents: failures that need an operator's attention. An incident is stored before the message that revealed it
+//! is acknowledged.
 
 use contracts::{
     events::{RULES, host::IncidentRaised},
@@ -19,17 +19,17 @@ use crate::{
 
 #[derive(Debug, thiserror::Error)]
 pub enum RaiseError {
-    #[error("cannot read the incidents so far")]
+    #[error("cannot read existing incidents")]
     Load(#[from] LoadError),
     #[error("cannot store the incident")]
     Write(#[from] WriteError),
 }
 
-/// A fault, and the aggregate or message that it concerns.
+/// A failure and the aggregate or message that it concerns.
 #[derive(Debug, Clone)]
 pub struct Incident {
     pub workspace: WorkspaceId,
-    /// The id of the aggregate concerned. Incidents about an execution have the execution's id.
+    /// The ID of the affected aggregate. Incidents about an execution use the execution's ID.
     pub subject_id: String,
     pub code: &'static str,
     pub cause: String,
@@ -37,7 +37,7 @@ pub struct Incident {
     pub event: Option<EventId>,
 }
 
-/// Stores the incident, unless the same one is already open.
+/// Stores the incident unless an identical one is already open.
 pub async fn raise(host: &Host, incident: &Incident) -> Result<(), RaiseError> {
     raise_unless(host, incident, |it| {
         it.has_open(incident.code, &incident.cause)
@@ -45,7 +45,7 @@ pub async fn raise(host: &Host, incident: &Incident) -> Result<(), RaiseError> {
     .await
 }
 
-/// Stores the incident, unless `is_known` finds it among the earlier ones.
+/// Stores the incident unless `is_known` finds it among the existing ones.
 pub async fn raise_unless(
     host: &Host,
     incident: &Incident,
@@ -56,7 +56,7 @@ pub async fn raise_unless(
     let mut incidents = Tracked::<Incidents>::unread(host);
     loop {
         incidents.refresh(host, &aggregate, 0).await?;
-        // Each wake-up finds the same fault again.
+        // Every retry detects the same failure again.
         if is_known(&incidents.state) {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! One running process of a service, and what its tasks share.
+//! A running service process and the state shared by its tasks.
 
 use std::{
     sync::{Arc, OnceLock},
@@ -17,7 +17,7 @@ use crate::{
     health::Health,
 };
 
-/// Everything that a running service shares among its tasks.
+/// The state shared by all tasks of a running service.
 pub struct Host {
     pub service: Service,
     pub incarnation: Incarnation,
@@ -26,18 +26,18 @@ pub struct Host {
     pub catalogue: Follower,
     pub health: Health,
     pub ack_wait: Duration,
-    /// The maximum age of a fold that events are appended on.
+    /// The maximum age of a fold that events may be appended to.
     pub fold_age_max: Duration,
     pub shutdown: CancellationToken,
-    /// The reason why the process ends, if it was not told to stop.
+    /// The fatal error that is stopping the process, if any.
     pub failure: OnceLock<String>,
     pub metrics: Arc<Metrics>,
-    /// The exporter of spans, if traces are on.
+    /// The span exporter, if tracing is enabled.
     pub tracer: Option<Tracer>,
 }
 
 impl Host {
-    /// A process at its start, without a tracer.
+    /// Creates the host for a starting process, without a tracer.
     pub fn new(
         service: Service,
         journal: Arc<dyn Journal>,
@@ -66,12 +66,12 @@ impl Host {
         self.ambient.now()
     }
 
-    /// Returns `true` if the broker's guard protects an append to a state.
+    /// Returns `true` if the optimistic concurrency check protects an append to a state.
     pub fn is_fresh(&self, as_of: AsOf) -> bool {
         as_of.is_fresh(self.journal.as_ref(), self.fold_age_max)
     }
 
-    /// The identity of the process in logs and spans.
+    /// Returns the identity of the process for logs and spans.
     pub fn process(&self) -> Process {
         Process {
             service: self.service,
@@ -79,9 +79,9 @@ impl Host {
         }
     }
 
-    /// Ends the process after a fault. The supervisor is expected to start a new one.
+    /// Stops the process after a fatal error. The supervisor is expected to restart it.
     pub fn fail(&self, reason: String) {
-        tracing::error!(reason, "cannot go on");
+        tracing::error!(reason, "fatal error, shutting down");
         let _ = self.failure.set(reason);
         self.shutdown.cancel();
     }

@@ -1,13 +1,14 @@
-//! One aggregate as a process knows it, and the appends to it. Every writer uses it.
+//! A process's view of one aggregate, and appends to it. Every writer uses this module.
 //!
-//! One rule says how fresh a state must be for a decision:
+//! How fresh a state must be depends on the decision:
 //!
-//! * **A decision to append** is guarded by the broker, which refuses an event if another one has its
-//!   version. The guard fails only for versions that may have been purged, and after a reconnection
-//!   the last known events may be gone. Nothing is appended to such a state: see [`freshness`](crate::freshness).
-//! * **A decision to append nothing** has no guard. A service that was woken by an event makes it on a
-//!   state that contains that event, because later events wake it again. A request is answered from the
-//!   leader's state: see [`Tracked::catch_up`].
+//! * **A decision to append** is protected by the broker's optimistic concurrency check, which rejects an event if
+//!   its version is already taken. The check is unreliable only for versions that may have been purged, and after a
+//!   reconnection, when the last known events may have been lost. Nothing is appended to such a state. See
+//!   [`freshness`](crate::freshness).
+//! * **A decision to append nothing** has no such check. A service triggered by an event decides from a state that
+//!   includes that event, because later events will trigger it again. A request is served from the leader's state.
+//!   See [`Tracked::catch_up`].
 
 use contracts::{
     event::Event, position::Position, record::Recorded, subject::AggregateId, time::Timestamp,
@@ -22,29 +23,27 @@ use crate::{
     write::{Sealed, WriteError, Writer, Written},
 };
 
-/// The reliability of a state.
+/// How far a state can be trusted.
 #[derive(Debug, Clone, Copy)]
 enum Trust {
-    /// Nothing was read yet. Any replica that has the wake-up's event is good enough for the first
-    /// read.
+    /// Nothing has been read yet. The first read may use any replica that has the triggering event.
     Unread,
     /// The state must be loaded from the leader before the next decision.
     Lost,
-    /// Another process may have written since. The events stored since are read before the next
-    /// decision.
+    /// Another process may have written. New events must be read before the next decision.
     Behind,
     Full,
 }
 
-/// The events that a read brought.
+/// The events returned by a read.
 pub enum News {
-    /// The events after those that were known.
+    /// The events after those already known.
     Since(Vec<(Position, Recorded)>),
-    /// The whole history, because what was known is not certain any more.
+    /// The whole history, because the previous state could not be trusted.
     Whole(Vec<(Position, Recorded)>),
 }
 
-/// The fold of one aggregate's events, and its reliability.
+/// The fold of one aggregate's events, and how far it can be trusted.
 #[derive(Debug, Clone)]
 pub struct Tracked<A> {
     pub state: A,
@@ -62,7 +61,7 @@ impl<A: Aggregate> Tracked<A> {
         }
     }
 
-    /// The state of an aggregate that has no events.
+    /// Creates the state of an aggregate that has no events.
     pub fn absent(host: &Host) -> Self {
         Self {
             state: A::empty(),
@@ -72,12 +71,11 @@ impl<A: Aggregate> Tracked<A> {
         }
     }
 
-    /// Uses a delivered event to save reads. The first event of an aggregate is its whole history,
-    /// and the next version needs no read either. If nothing was read yet, only the events before
-    /// the delivered one have to be.
+    /// Uses a delivered event to avoid reads. No read is needed if it is the aggregate's first event or directly
+    /// follows the current state. Otherwise, if nothing has been read yet, only the preceding events are needed.
     pub fn take(&mut self, host: &Host, event: &Recorded, epoch: u64, received: Instant) {
         if epoch != host.journal.epoch() {
-            // After a reconnection, an event that was delivered before may be gone from the log.
+            // After a reconnection, a previously delivered event may have been lost from the log.
             return self.distrust();
         }
         if aggregate::known(event).is_err() {
@@ -101,18 +99,18 @@ impl<A: Aggregate> Tracked<A> {
         }
     }
 
-    /// Adds the next stored event.
+    /// Applies the next stored event.
     pub fn evolve(&mut self, event: &Recorded) {
         let state = std::mem::replace(&mut self.state, A::empty());
         self.state = state.evolve(event);
     }
 
-    /// Requires a new load before the next decision.
+    /// Forces a reload before the next decision.
     pub fn distrust(&mut self) {
         self.trust = Trust::Lost;
     }
 
-    /// Notes that another process may have written.
+    /// Records that another process may have written.
     pub fn fall_behind(&mut self) {
         if matches!(self.trust, Trust::Full) {
             self.trust = Trust::Behind;
@@ -141,7 +139,7 @@ impl<A: Aggregate> Tracked<A> {
             Trust::Full | Trust::Behind => {
                 let epoch = self.as_of.epoch;
                 self.catch_up(host, aggregate).await?;
-                // After a reconnection, a delivered event may be gone from the log.
+                // After a reconnection, a delivered event may have been lost from the log.
                 if self.as_of.epoch == epoch {
                     aggregate::check_reached(&self.state, aggregate, version)?;
                 }
@@ -153,7 +151,8 @@ impl<A: Aggregate> Tracked<A> {
         Ok(())
     }
 
-    /// Reads and returns the whole history. An aggregate that is restored from its last events returns none.
+    /// Loads and returns the whole history. Returns no events for an aggregate that is restored from its most
+    /// recent events.
     pub async fn load(
         &mut self,
         host: &Host,
@@ -178,8 +177,8 @@ impl<A: Aggregate> Tracked<A> {
         Ok(events)
     }
 
-    /// Reads the events that were stored since, up to the leader's last one. The whole history is
-    /// read if what is known is no longer certain.
+    /// Reads new events, up to the leader's last one. Reloads the whole history if the current state cannot be
+    /// trusted.
     pub async fn catch_up(
         &mut self,
         host: &Host,
@@ -203,7 +202,7 @@ impl<A: Aggregate> Tracked<A> {
         Ok(News::Since(events))
     }
 
-    /// Stores one event. After a conflict, the state has to be refreshed and the decision made again.
+    /// Stores one event. After a conflict, refresh the state and decide again.
     pub async fn append(
         &mut self,
         writer: &Writer<'_>,
@@ -217,15 +216,15 @@ impl<A: Aggregate> Tracked<A> {
                 self.as_of.at = at;
             }
             Err(WriteError::Conflict { .. }) => self.fall_behind(),
-            // The event may be stored after all.
+            // The event may have been stored despite the error.
             Err(WriteError::Append(_)) => self.distrust(),
             Err(WriteError::Encode(_)) => {}
         }
         appended
     }
 
-    /// Stores the events of one decision, each sealed on its predecessor. Returns those that are
-    /// known to be stored, which may be only the first ones. All others have to be decided again.
+    /// Stores the events of one decision, each chained to its predecessor. Returns those known to be stored, which
+    /// may be only a prefix. The rest must be decided again.
     pub async fn append_all(
         &mut self,
         writer: &Writer<'_>,
@@ -243,7 +242,7 @@ impl<A: Aggregate> Tracked<A> {
                 self.distrust();
                 return Err(error);
             }
-            // Another process wrote, or the remaining events may have been stored after all.
+            // Another process wrote, or the remaining events may have been stored despite the error.
             None | Some(_) => self.fall_behind(),
         }
         Ok(stored)
@@ -258,8 +257,8 @@ impl<A: Aggregate> Tracked<A> {
         }
     }
 
-    /// The instant of a decision: the latest of the clock, the last event, and the timer that led to
-    /// the decision. So times in payloads do not run backward either.
+    /// Returns the timestamp for a decision: the latest of the clock, the last event and the triggering timer. This
+    /// also keeps timestamps in payloads monotonic.
     pub fn instant(&self, clock: Timestamp, due: Option<Timestamp>) -> Timestamp {
         let last = self.state.head().map(|head| head.time);
         clock.max(last.unwrap_or(clock)).max(due.unwrap_or(clock))

@@ -1,5 +1,5 @@
-//! The reasons why a message cannot be finished, and the reaction to each. Transient, newer and
-//! poison messages are distinguished here and nowhere else.
+//! Message processing errors and how each is handled. This is the only place that classifies errors as transient,
+//! newer or poison.
 
 use std::time::Duration;
 
@@ -27,36 +27,36 @@ use crate::{
     write::WriteError,
 };
 
-/// The delay before the next delivery of a message after a transient fault.
+/// The redelivery delay after a transient error.
 pub const RETRY_AFTER: Duration = Duration::from_millis(500);
 
-/// The delay of a message that is put off. It is long enough that many such messages cost little,
-/// and spread so that they do not return together.
+/// The delay for a postponed message. It is long enough that many such messages are cheap, and jittered so that
+/// they are not retried together.
 const PUT_OFF_MS_MIN: u64 = 1000;
 const PUT_OFF_MS_SPREAD: u64 = 4000;
 
-/// A reason why a message cannot be finished.
+/// Why a message could not be processed.
 #[derive(Debug, thiserror::Error)]
 pub enum Trouble {
-    /// The fault will pass. The message is delivered again.
+    /// A transient error. The message is redelivered.
     #[error("{0}")]
     Transient(String),
     /// Only a newer binary can handle the event.
-    #[error("newer event: upgrade ({0})")]
+    #[error("event from a newer version: upgrade required ({0})")]
     Newer(String),
-    /// An operator has to act. The message is put off until then.
+    /// An operator must intervene. The message is postponed until then.
     #[error("{0}")]
     Stuck(String),
-    /// The fault is permanent. An incident is raised, and then the message is acknowledged.
+    /// A permanent error. An incident is raised, and then the message is acknowledged.
     #[error("{cause}")]
     Poison { code: &'static str, cause: String },
-    /// The process cannot continue. It ends, and a new one starts from the beginning.
+    /// The process cannot continue. It exits, and a new one starts from scratch.
     #[error("{0}")]
     Fatal(String),
 }
 
 impl Trouble {
-    /// The kind of trouble, as a label for metrics.
+    /// Returns the error kind, as a metric label.
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::Transient(_) => "transient",
@@ -151,22 +151,22 @@ impl From<journal::Unavailable> for Trouble {
     }
 }
 
-/// The treatment of the wake-ups that met a trouble.
+/// What to do with the messages that hit an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
-    /// The wake-ups are delivered again soon.
+    /// Redeliver them shortly.
     Retry,
-    /// The wake-ups are put off for some seconds, because the trouble lasts.
+    /// Postpone them for a few seconds, because the error is persistent.
     PutOff,
-    /// The wake-ups are acknowledged: an incident stands for them.
+    /// Acknowledge them, because an incident now records the failure.
     Acknowledge,
-    /// The wake-ups are returned at once, because this process ends.
+    /// Return them immediately, because this process is exiting.
     Return,
 }
 
 impl Trouble {
-    /// Reports the trouble in logs, metrics and health, and raises the incident about a poison
-    /// message. `about` describes it.
+    /// Reports the error in logs, metrics and health. For a poison message, raises the incident that `about`
+    /// builds.
     pub async fn report(
         self,
         host: &Host,
@@ -175,7 +175,7 @@ impl Trouble {
         host.metrics.consumption.trouble(self.kind());
         match self {
             Self::Transient(reason) => {
-                tracing::warn!(reason, "will try again");
+                tracing::warn!(reason, "transient error, will retry");
                 Remedy::Retry
             }
             Self::Newer(subject) => {
@@ -183,8 +183,8 @@ impl Trouble {
                 Remedy::PutOff
             }
             Self::Stuck(reason) => {
-                tracing::error!(reason, "an operator has to act");
-                let why = "work waits for an operator to act: see the log of the process";
+                tracing::error!(reason, "operator action required");
+                let why = "work is blocked until an operator intervenes: see the process log";
                 host.health.unready_for_now("stuck", Why::of(why));
                 Remedy::PutOff
             }
@@ -197,7 +197,7 @@ impl Trouble {
                     return Remedy::Acknowledge;
                 };
                 tracing::error!(reason = chain(&error), "cannot raise an incident");
-                let why = "an incident cannot be stored: see the log of the process";
+                let why = "cannot store an incident: see the process log";
                 host.health.unready_for_now("incidents", Why::of(why));
                 Remedy::PutOff
             }
@@ -205,7 +205,7 @@ impl Trouble {
     }
 }
 
-/// Acknowledges a finished message, and returns or puts off an unfinished one.
+/// Acknowledges a processed message, and returns or postpones one that failed.
 pub async fn settle_delivery(host: &Host, delivery: &Delivery, outcome: Result<(), Trouble>) {
     let remedy = match outcome {
         Ok(()) => Remedy::Acknowledge,
@@ -221,24 +221,24 @@ pub async fn settle_delivery(host: &Host, delivery: &Delivery, outcome: Result<(
         Remedy::Return => delivery.handle.retry_later(Duration::ZERO).await,
     };
     if let Err(error) = answered {
-        // The broker delivers the message again, which is harmless.
-        tracing::debug!(reason = chain(&error), "an acknowledgement was not sent");
+        // The broker will redeliver the message, which is harmless.
+        tracing::debug!(reason = chain(&error), "cannot send the acknowledgment");
     }
 }
 
-/// Reports that only a newer binary can continue. The log output names the event; the health
-/// report, which anyone may read, names only its stream.
+/// Reports that an event requires a newer binary. The log output identifies the event. The public health report
+/// identifies only its stream.
 pub fn told_newer(host: &Host, subject: &str) {
     let stream = host.journal.stream_count().stream_of_subject(subject);
-    let why = Why::of("newer event: upgrade").within(stream);
-    // There may be thousands of such events, and each returns again and again, so only the first is logged.
+    let why = Why::of("event from a newer version: upgrade required").within(stream);
+    // There may be thousands of such events, each retried repeatedly, so log only the first.
     if host.health.unready_for_now("upgrade", why) {
-        tracing::error!(subject, "newer event: upgrade");
+        tracing::error!(subject, "event from a newer version: upgrade required");
     }
 }
 
-/// Replaces a message that cannot be handled now by a timer, and acknowledges it. A message that is
-/// merely delayed still counts as pending, and a few thousand of them would stop the consumer.
+/// Postpones a message by replacing it with a timer and acknowledging it. A message that is merely delayed still
+/// counts as unacknowledged, and a few thousand of those would stall the consumer.
 pub async fn put_off(host: &Host, delivery: &Delivery) -> Result<(), journal::Unavailable> {
     let Some(wake) = Wake::of(&delivery.message, delivery.epoch) else {
         return delivery.handle.retry_later(RETRY_AFTER * 10).await;
@@ -250,12 +250,12 @@ pub async fn put_off(host: &Host, delivery: &Delivery) -> Result<(), journal::Un
     }
 }
 
-/// The timer that replaces a wake-up that is put off.
+/// Builds the timer that replaces a postponed message.
 ///
-/// It has the wake-up's id, so that attempts started under that id can still be taken over. `due`
-/// is the time of the wake-up: decisions that follow from it are dated no earlier, whatever this
-/// process's clock says, which may be wrong. If the wake-up was itself a timer, its purpose is
-/// lost. The process that drives the aggregate to rest arms that timer again.
+/// It keeps the message's ID, so that attempts started under that ID can still be taken over. `due` is the
+/// message's timestamp. Resulting decisions are dated no earlier, even if this process's clock is wrong. If the
+/// message was itself a timer, its key is lost, and the process that next settles the aggregate schedules that
+/// timer again.
 pub fn later(
     host: &Host,
     aggregate: &AggregateId,
@@ -278,7 +278,7 @@ pub fn later(
     }
 }
 
-/// Describes an incident about a message.
+/// Builds an incident for a message.
 fn about(message: &Message, code: &'static str, cause: String) -> Incident {
     let (aggregate, event) = match message {
         Message::Event { recorded, .. } => (&recorded.subject.aggregate, recorded.id()),
@@ -309,7 +309,7 @@ fn about(message: &Message, code: &'static str, cause: String) -> Incident {
     }
 }
 
-/// The trouble with an unreadable message: poison, or an event for a newer binary.
+/// Classifies an unreadable message as poison or as an event from a newer version.
 pub fn unreadable(message: &Message) -> Trouble {
     match message {
         Message::Unreadable { raw, error, .. } if error.is_newer() => {

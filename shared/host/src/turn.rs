@@ -1,4 +1,4 @@
-//! A writer's turn at an execution that another process writes to all the time.
+//! Requests a turn on an execution that another process writes to continuously.
 
 use contracts::subject::{AggregateId, AggregateKind};
 use journal::chain;
@@ -6,7 +6,7 @@ use journal::turn::{Turn, TurnState};
 
 use crate::process::Host;
 
-/// A writer's request for a turn. It is made only after a lost race, and costs nothing before that.
+/// A writer's request for a turn. It is sent only after a write conflict and costs nothing before then.
 pub struct Asking<'a> {
     host: &'a Host,
     aggregate: &'a AggregateId,
@@ -26,17 +26,17 @@ impl<'a> Asking<'a> {
         self.aggregate
     }
 
-    /// Asks the process that drives the execution to pause its writes. The request is repeated
-    /// after each lost race, because the turn may have ended in the meantime.
+    /// Requests that the process driving the execution pause its writes. Call this after each conflict, because the
+    /// previous turn may have expired.
     pub async fn ask(&mut self) {
-        // Only executions are driven by a process.
+        // Only executions have a driving process.
         if self.aggregate.kind() == AggregateKind::Execution {
             self.is_wanted = true;
             self.tell(TurnState::Wanted).await;
         }
     }
 
-    /// Ends the turn, so that other writers continue at once.
+    /// Ends the turn so that other writers resume immediately.
     pub async fn over(self) {
         if self.is_wanted {
             self.tell(TurnState::Over).await;
@@ -50,8 +50,8 @@ impl<'a> Asking<'a> {
             state,
         };
         if let Err(error) = self.host.journal.tell_turn(&turn).await {
-            // A turn is only a courtesy: each append is guarded with or without one.
-            tracing::debug!(reason = chain(&error), aggregate = %self.aggregate, "no turn was asked for");
+            // Turns are advisory. Every append has a concurrency check regardless.
+            tracing::debug!(reason = chain(&error), aggregate = %self.aggregate, "cannot announce a turn");
         }
     }
 }

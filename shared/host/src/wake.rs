@@ -1,4 +1,4 @@
-//! The messages that wake an aggregate: events and timers.
+//! The messages that trigger processing of an aggregate: events and timers.
 
 use contracts::{
     event::EventName,
@@ -10,40 +10,40 @@ use contracts::{
 use journal::delivery::Message;
 use telemetry::trace::told::Parent;
 
-/// A message that wakes an aggregate.
+/// A message that triggers processing of an aggregate.
 #[derive(Debug, Clone)]
 pub struct Wake {
     pub aggregate: AggregateId,
     pub id: EventId,
-    /// The version that a fold must have reached before it is decided on.
+    /// The version that the fold must reach before deciding.
     pub version: u64,
-    /// The time when the event was stored or the timer was due.
+    /// When the event was stored or the timer was due.
     pub time: Timestamp,
-    /// The purpose of the timer. Absent for events.
+    /// The timer's key. `None` for events.
     pub timer: Option<String>,
     /// The event itself, if the message carries one.
     pub event: Option<Recorded>,
-    /// The [`journal::Journal::epoch`] of the connection that delivered the message. In a later
-    /// epoch the event may be gone.
+    /// The [`journal::Journal::epoch`] of the connection that delivered the message. In a later epoch the event may
+    /// have been lost.
     pub epoch: u64,
 }
 
 impl Wake {
-    /// The earliest instant for decisions that follow from a timer. Absent for events.
+    /// Returns the earliest timestamp for decisions triggered by a timer. `None` for events.
     pub fn due(&self) -> Option<Timestamp> {
         self.timer.as_ref().map(|_| self.time)
     }
 
-    /// The parent of the spans of events that this message leads to.
+    /// Returns the span parent for the events that this message causes.
     pub fn parent(&self) -> Parent {
-        // A timer has no span, and another aggregate's event is in another trace.
+        // A timer has no span, and another aggregate's event belongs to a different trace.
         match self.event {
             Some(_) => Parent::Cause,
             None => Parent::Trace,
         }
     }
 
-    /// The kind of message, as a label for metrics.
+    /// Returns the kind of message, as a metric label.
     pub fn input(&self) -> &'static str {
         match (&self.event, &self.timer) {
             (Some(event), _) => event.event.name().as_str(),
@@ -52,7 +52,7 @@ impl Wake {
         }
     }
 
-    /// Returns `None` for a message that cannot be read or is not part of the log.
+    /// Converts a message. Returns `None` if it is unreadable or not part of the log.
     pub fn of(message: &Message, epoch: u64) -> Option<Self> {
         match message {
             Message::Event { recorded, .. } => Some(Self::of_event(recorded, epoch)),
@@ -84,7 +84,7 @@ impl Wake {
             | AggregateKind::Schedule => None,
         };
         match about {
-            // A resolved incident wakes the execution that it was about, at whatever version that is.
+            // A resolved incident triggers the execution that it concerned, at any version.
             Some(id) => Self {
                 aggregate: AggregateId::execution(aggregate.workspace().clone(), id),
                 id: recorded.id(),

@@ -1,4 +1,4 @@
-//! The stored messages of the log, and their decoding.
+//! Stored log messages and their decoding.
 
 use bytes::Bytes;
 use contracts::{
@@ -15,12 +15,12 @@ use crate::{object::ObjectError, timer::InvalidTimer};
 /// The header that refers to a separately stored payload.
 pub(crate) const DATA_REF: &str = "ce-dataref";
 
-/// A message of the log, with its decoded event.
+/// A log message and its decoded event.
 #[derive(Debug)]
 pub struct Entry {
     pub position: Position,
-    /// The time when the broker stored the message, by the clock of the stream's leader. All writers share
-    /// this clock, while `ce-time` comes from the writer. `None` if it is not known.
+    /// When the broker stored the message, on the stream leader's clock. All writers share this clock, whereas
+    /// `ce-time` is set by the writer. `None` if unknown.
     pub stored_at: Option<Timestamp>,
     pub raw: Raw,
     pub recorded: Result<Recorded, Unreadable>,
@@ -34,7 +34,7 @@ pub(crate) struct Kept {
     pub raw: Raw,
 }
 
-/// The content of a message, without the broker's own headers. A separately stored payload is included.
+/// The content of a message, without the broker's own headers. Includes a separately stored payload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Raw {
     pub subject: String,
@@ -42,30 +42,30 @@ pub struct Raw {
     pub payload: Bytes,
 }
 
-/// A message of the log that this binary cannot read.
+/// Why this binary cannot read a log message.
 #[derive(Debug, thiserror::Error)]
 pub enum Unreadable {
-    #[error("its subject is not one this version knows")]
+    #[error("the subject is not recognized by this version")]
     Subject(#[from] InvalidSubject),
-    #[error("its headers are not those of an event")]
+    #[error("invalid event headers")]
     Headers(#[from] InvalidHeaders),
-    #[error("it does not decode")]
+    #[error("cannot decode the event")]
     Undecodable(#[from] Undecodable),
-    #[error("it has a payload beside `{digest}`, which is stored apart")]
+    #[error("the message has an inline payload but also refers to the stored payload `{digest}`")]
     NotEmpty { digest: Digest },
-    #[error("its payload `{digest}`, which is stored apart, cannot be had")]
+    #[error("cannot read the payload `{digest}` from the object store")]
     Payload {
         digest: Digest,
         #[source]
         source: ObjectError,
     },
-    #[error("it is not a timer")]
+    #[error("invalid timer")]
     Timer(#[from] InvalidTimer),
 }
 
 impl Unreadable {
-    /// Returns true if a newer version may be able to read the message. Such a message is not poison: it
-    /// waits for an upgrade.
+    /// Returns `true` if a newer version may be able to read the message. Such a message is not treated as poison
+    /// and is retried until an upgrade.
     pub fn is_newer(&self) -> bool {
         matches!(
             self,
@@ -76,7 +76,7 @@ impl Unreadable {
 }
 
 impl Kept {
-    /// Returns true if the payload is stored separately and must be fetched.
+    /// Returns `true` if the payload is stored separately and must be fetched.
     pub(crate) fn is_apart(&self) -> bool {
         self.raw.data_ref().is_some()
     }
@@ -91,7 +91,7 @@ impl Kept {
 }
 
 impl Raw {
-    /// The size in bytes.
+    /// Returns the size in bytes.
     pub fn bytes(&self) -> usize {
         let headers = self.headers.iter();
         let headers = headers.map(|(name, value)| name.len() + value.len());
@@ -106,13 +106,13 @@ impl Raw {
         })
     }
 
-    /// The `eventHash` of the message, even if its content is invalid.
+    /// Computes the `eventHash` of the message, even if its content is invalid.
     pub fn hash(&self) -> Digest {
         let headers = self.headers.iter();
         let headers = headers.map(|(name, value)| (name.as_str(), value.as_str()));
         let mut headers: Vec<_> = headers.collect();
         headers.sort_unstable();
-        // A separately stored payload is hashed through the header that names it.
+        // A separately stored payload is covered through the header that contains its digest.
         let payload = match self.data_ref() {
             Some(_) => &[],
             None => self.payload.as_ref(),
@@ -120,8 +120,7 @@ impl Raw {
         hash_of(&self.subject, headers, payload)
     }
 
-    /// The `eventHash` of the bytes as they are stored, even if the content is invalid. The headers must be
-    /// sorted.
+    /// Computes the `eventHash` of the bytes as stored, even if the content is invalid. The headers must be sorted.
     pub(crate) fn stored_hash(&self) -> Digest {
         let headers = self.headers.iter();
         let headers = headers.map(|(name, value)| (name.as_str(), value.as_str()));
@@ -142,7 +141,7 @@ impl Raw {
         Some(value)
     }
 
-    /// The digest of a separately stored payload.
+    /// Returns the digest of a separately stored payload.
     pub(crate) fn data_ref(&self) -> Option<Digest> {
         let value = self.header(DATA_REF)?;
         value.strip_prefix("sha256:")?.parse().ok()
@@ -172,7 +171,7 @@ impl Entry {
         }
     }
 
-    /// The same entry, with its time of storage.
+    /// Returns the entry with its storage timestamp set.
     #[must_use]
     pub fn stored_at(self, stored_at: Option<Timestamp>) -> Self {
         Self { stored_at, ..self }

@@ -1,4 +1,4 @@
-//! Following the log live and in order, without acknowledgements.
+//! Live, ordered tailing of the log, without acknowledgments.
 
 use async_trait::async_trait;
 use contracts::{event::EventName, position::StreamId, subject::AggregateId};
@@ -8,34 +8,33 @@ use crate::{Unavailable, stored::Entry};
 /// The part of the log to follow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Scope {
-    /// All streams of executions, and the catalogue.
+    /// All execution streams and the catalog.
     Everything,
-    /// One of these streams.
+    /// A single stream.
     Stream(StreamId),
     /// The events of one aggregate.
     Aggregate(AggregateId),
-    /// The live events of these kinds, of all aggregates. Events that are archived before they are read are
-    /// left out.
+    /// The live events of these types, across all aggregates. Events that are archived before they are read are
+    /// skipped.
     Live(Vec<EventName>),
 }
 
-/// Entries in the order of their sequences within each stream, without gaps or repetitions. The tail resumes
-/// by itself after a lost connection, and pauses while it is not read.
+/// Entries in sequence order within each stream, without gaps or duplicates. The tail resumes automatically after a
+/// lost connection, and pauses while it is not being read.
 #[async_trait]
 pub trait Tail: Send {
-    /// Waits for the next entry. Safe to cancel.
+    /// Waits for the next entry. Cancel-safe.
     async fn next(&mut self) -> Entry;
 
-    /// Waits for one entry, then returns it with the entries that have already arrived, at most `max`. Safe
-    /// to cancel.
+    /// Waits for at least one entry, then returns up to `max` entries that have already arrived. Cancel-safe.
     async fn next_batch(&mut self, max: usize) -> Vec<Entry>;
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum TailError {
-    /// The given position does not exist in this log. It comes from a checkpoint of another log, or the end
-    /// of the stream was lost with its server.
-    #[error("`{stream}` is to be followed after {after}, but ends at {end}")]
+    /// The position does not exist in this log. Either it comes from another log's checkpoint, or the end of the
+    /// stream was lost with its server.
+    #[error("cannot follow `{stream}` after sequence {after}: the stream ends at {end}")]
     BeyondEnd {
         stream: String,
         after: u64,

@@ -1,4 +1,4 @@
-//! Wake-ups at a given time.
+//! Durable timers.
 
 use contracts::{
     event::Service,
@@ -9,41 +9,42 @@ use contracts::{
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// The root of the subjects of armed timers. Service, aggregate and key follow.
+/// The subject prefix for scheduled timers, followed by the service, aggregate and key.
 const ARMED: &str = "cp.timer.arm";
 
-/// A wake-up for one aggregate. It fires at least once, at its time or later, and survives any restart.
+/// A timer for one aggregate. It fires at least once, at or after its due time, and survives any restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Timer {
-    /// The service to wake.
+    /// The service that receives the timer.
     pub service: Service,
     pub aggregate: AggregateId,
-    /// The purpose, such as `retry:charge`. Arming the same key again replaces the timer, unless `stays` is
+    /// The purpose, such as `retry:charge`. Scheduling the same key again replaces the timer, unless `stays` is
     /// set.
     pub key: String,
-    /// The version of the event that the timer was armed for. A fold must have reached it.
+    /// The version of the event that the timer was scheduled for. The fold must have reached this version.
     pub version: u64,
-    /// The earliest time for the decision that follows from the timer.
+    /// The earliest timestamp for the decision that the timer triggers.
     pub due: Timestamp,
-    /// The delay in milliseconds, by the broker's clock. A relative delay has two advantages. If a history is
-    /// ahead of the real time because of a fast clock, the timer still does not wait too long. And a process
-    /// with a slow clock wakes no service too early.
+    /// The delay in milliseconds, on the broker's clock. A relative delay tolerates clock skew: the timer does not
+    /// wait too long if a fast clock put the history ahead of real time, and a process with a slow clock does not
+    /// make it fire early.
     pub after_ms: u64,
-    /// The id of the postponed wake-up that this timer stands for. The id stays the same, and so does the
-    /// right to take over work that was left under it.
+    /// The ID of the postponed message that this timer replaces. Keeping the ID preserves the right to take over
+    /// work that was started under it.
     pub wake: Option<EventId>,
-    /// True to keep a timer that is already armed under this key, so that arming again does not postpone it.
+    /// Whether to keep a timer that is already scheduled under this key, so that scheduling again does not postpone
+    /// it.
     pub stays: bool,
 }
 
-/// The reason why a stored wake-up cannot be read.
+/// Why a stored timer cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidTimer {
-    #[error("it is not the document of a timer")]
+    #[error("malformed timer document")]
     Document(#[from] serde_json::Error),
-    #[error("it names no aggregate")]
+    #[error("the timer has an invalid aggregate")]
     Aggregate(#[from] contracts::subject::InvalidSubject),
-    #[error("it names no service")]
+    #[error("the timer has an unknown service")]
     Service,
 }
 
@@ -62,19 +63,18 @@ struct Document {
     stays: bool,
 }
 
-/// The furthest time ahead that a timer is set. The broker counts nanoseconds since 1970 in 64 bits, and
-/// treats a time after 2262 as past. For longer waits, the timer is set again when it fires.
+/// The maximum delay of a timer. The broker stores Unix time as 64-bit nanoseconds and treats times after 2262 as
+/// past. For longer waits, the timer is rescheduled when it fires.
 const AHEAD_MS_MAX: u64 = 365 * DAY_MS;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 
 impl Timer {
-    /// Calculates the delay from `now`. A time that is too far ahead is replaced by the furthest one
-    /// possible.
+    /// Computes the delay from `now`. A due time that is too far ahead is clamped.
     #[must_use]
     pub fn set_at(self, now: Timestamp) -> Self {
         let furthest = now.plus_ms(AHEAD_MS_MAX);
         let due = if self.due > furthest {
-            // Rounded down to a day, so that the timer is not armed again with each call.
+            // Round down to a whole day so that the timer is not rescheduled on every call.
             let ms = furthest.as_millis();
             Timestamp::from_millis(ms - ms.rem_euclid(DAY_MS.cast_signed()))
         } else {
@@ -87,8 +87,8 @@ impl Timer {
         }
     }
 
-    /// The id that resulting events name as their cause: the id of the postponed wake-up, or else a `UUIDv5`
-    /// of aggregate, key, version and time.
+    /// Returns the ID that resulting events record as their cause: the ID of the postponed message, or else a
+    /// `UUIDv5` of the aggregate, key, version and due time.
     pub fn id(&self) -> EventId {
         /// A random namespace for these ids.
         const NAMESPACE: Uuid = Uuid::from_u128(0x0f5e_9f0a_52c1_4d2b_a8a7_3b0f_6a55_9c1e);
@@ -105,7 +105,7 @@ impl Timer {
         EventId::of(uuid_v5(&NAMESPACE, name.as_bytes()))
     }
 
-    /// A filter for the subjects of the executions of one shard that have a timer under `key`.
+    /// Returns a filter for the timers scheduled under `key` for the executions of one shard.
     pub(crate) fn armed_filter(
         service: Service,
         workspace: &WorkspaceId,
@@ -116,7 +116,7 @@ impl Timer {
         format!("{ARMED}.{service}.{workspace}.{kind}.{shard}.*.{key}")
     }
 
-    /// The aggregate of the timer that is armed at `subject`.
+    /// Returns the aggregate of the timer scheduled at `subject`.
     pub(crate) fn armed_for(subject: &str) -> Option<AggregateId> {
         let slot = subject.strip_prefix(ARMED)?.strip_prefix('.')?;
         let (_, aggregate) = slot.split_once('.')?;
@@ -128,21 +128,21 @@ impl Timer {
         format!("{ARMED}.{}", self.slot())
     }
 
-    /// The subject of the fired message, different for each firing. A subject holds only one message, so the
-    /// next firing would replace an unacknowledged one.
+    /// Returns the subject of the fired message, which is unique per firing. A subject holds only one message, so a
+    /// later firing would otherwise replace an unacknowledged one.
     pub(crate) fn due_subject(&self) -> String {
         let due = self.due.as_millis();
         format!("cp.timer.due.{}.{}-{due}", self.slot(), self.version)
     }
 
-    /// The slot of the timer. Each slot has one subject, so a new timer replaces the old one in its slot.
+    /// Returns the timer's slot. Each slot has one subject, so a new timer replaces the old one in the same slot.
     pub(crate) fn slot(&self) -> String {
         let prefix = self.aggregate.prefix();
         let aggregate = prefix.strip_prefix(ROOT).unwrap_or(prefix);
         format!("{}{aggregate}.{}", self.service, encode_token(&self.key))
     }
 
-    /// The published form of the timer.
+    /// Serializes the timer for publishing.
     pub fn to_bytes(&self) -> Vec<u8> {
         serde_json::json!({
             "service": self.service.as_str(),
@@ -158,7 +158,7 @@ impl Timer {
         .into_bytes()
     }
 
-    /// Reads the output of [`Self::to_bytes`].
+    /// Parses the output of [`Self::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, InvalidTimer> {
         let document: Document = serde_json::from_slice(bytes)?;
         let service = Service::ALL

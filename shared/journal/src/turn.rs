@@ -1,11 +1,10 @@
-//! Turns: how a busy writer lets another writer in.
+//! Turns: how a busy writer yields to another writer.
 //!
-//! An append is refused if another process wrote first. So a process that writes without a pause keeps every
-//! other writer out, however often it tries. The other writer therefore asks for a turn, and the busy one
-//! writes nothing until the turn is over.
+//! An append is rejected if another process wrote first, so a process that writes continuously starves all other
+//! writers. A starved writer therefore requests a turn, and the busy writer pauses until the turn is over.
 //!
-//! Turns are announced but not stored. A lost announcement only costs time, because the guard of each append
-//! still decides which writer wins.
+//! Turns are announced but not stored. A lost announcement only costs time, because each append's optimistic
+//! concurrency check still determines which writer wins.
 
 use std::time::Duration;
 
@@ -16,15 +15,15 @@ use contracts::{
     subject::{AggregateId, ROOT},
 };
 
-/// The root of the subjects for turns, followed by the aggregate and the writer.
+/// The subject prefix for turns, followed by the aggregate and the writer.
 pub const TURNS_ROOT: &str = "cp.turn";
 
-/// The longest turn, if the writer never reports its end. A turn needs one read and one append, which take a
-/// few milliseconds; the rest is reserve for a busy disk. A writer that dies in its turn blocks the others
+/// The maximum length of a turn whose end is never announced. A turn needs one read and one append, which take a
+/// few milliseconds. The rest is headroom for a busy disk. A writer that crashes during its turn blocks the others
 /// for this long.
 pub const TURN_MAX: Duration = Duration::from_secs(1);
 
-/// An announcement about a writer's turn at an aggregate.
+/// An announcement of a writer's turn on an aggregate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Turn {
     pub aggregate: AggregateId,
@@ -55,7 +54,7 @@ impl Turn {
         })
     }
 
-    /// Decodes an announcement. Returns `None` for a message that only another version may understand.
+    /// Decodes an announcement. Returns `None` if this version does not understand the message.
     pub(crate) fn read(subject: &str, payload: &[u8]) -> Option<Self> {
         let (aggregate, writer) = subject.strip_prefix(TURNS_ROOT)?.rsplit_once('.')?;
         let state = match payload {
@@ -71,9 +70,9 @@ impl Turn {
     }
 }
 
-/// The announcements of all writers.
+/// The turn announcements of all writers.
 #[async_trait]
 pub trait Turns: Send {
-    /// Waits for the next announcement, even across lost connections. Safe to cancel.
+    /// Waits for the next announcement, even across reconnections. Cancel-safe.
     async fn next(&mut self) -> Turn;
 }
