@@ -1,61 +1,61 @@
-//! The destination of spans, from the standard OpenTelemetry variables, so that nobody has to learn
-//! others. Without a collector in them, nothing is exported.
+//! Trace export settings, read from the standard OpenTelemetry environment variables. Nothing is exported unless
+//! they configure a collector.
 //!
-//! Invalid values are reported and ignored, as the specification demands: no service ends because
-//! of them. The library itself reads `OTEL_EXPORTER_OTLP_HEADERS`, `OTEL_EXPORTER_OTLP_COMPRESSION`
-//! (`gzip`) and `OTEL_BSP_MAX_EXPORT_BATCH_SIZE`.
+//! As the specification requires, invalid values are reported and ignored, and never stop a service. The SDK itself
+//! reads `OTEL_EXPORTER_OTLP_HEADERS`, `OTEL_EXPORTER_OTLP_COMPRESSION` (`gzip`) and
+//! `OTEL_BSP_MAX_EXPORT_BATCH_SIZE`.
 
 use std::{path::PathBuf, time::Duration};
 
 use contracts::envelope::percent_decode;
 use opentelemetry_sdk::trace::Sampler;
 
-/// The settings of traces.
+/// The trace export settings.
 #[derive(Debug, Clone, Default)]
 pub struct Traces {
     pub to: Option<Collector>,
-    /// Ignored values, each with the reason.
+    /// A warning for each ignored value, including the reason.
     pub ignored: Vec<String>,
 }
 
-/// A collector for OTLP over HTTP, and the options for the export.
+/// An OTLP/HTTP collector and the export options.
 #[derive(Debug, Clone)]
 pub struct Collector {
-    /// The full address that spans are posted to, including the path.
+    /// The full URL that spans are posted to, including the path.
     pub endpoint: String,
-    /// The time limit for one batch with all its retries. `None` means no limit.
+    /// The timeout for one batch, including retries. `None` disables the timeout.
     pub timeout: Option<Duration>,
-    /// The rule that selects the traces to record, both those that begin here and those of callers.
+    /// The sampler that selects which traces to record, whether they start here or in a caller.
     pub sampler: Sampler,
-    /// The maximum number of spans that wait to be sent.
+    /// The maximum number of queued spans.
     pub queue_max: usize,
-    /// The time that a span waits for others to be sent with it.
+    /// How long spans are buffered before they are sent as a batch.
     pub delay: Duration,
-    /// Authorities (PEM) that vouch for the collector, instead of the machine's own.
+    /// CA certificates (PEM) used to verify the collector, instead of the system's trusted CAs.
     pub ca_file: Option<PathBuf>,
-    /// A client certificate for the collector (PEM), and its key.
+    /// A client certificate (PEM) for the collector, and its private key.
     pub client: Option<(PathBuf, PathBuf)>,
     /// Additional attributes that describe this process.
     pub resource: Vec<(String, String)>,
-    /// A name that replaces `control-plane-<service>`.
+    /// A service name that overrides `control-plane-<service>`.
     pub service_name: Option<String>,
 }
 
-/// The names of the settings. A variable for traces alone takes precedence over the general one.
+/// The environment variable names. A trace-specific variable takes precedence over the general one.
 pub mod names {
     pub const DISABLED: &str = "OTEL_SDK_DISABLED";
     /// `otlp` or `none`. With `otlp`, spans are exported even if no endpoint is set.
     pub const EXPORTER: &str = "OTEL_TRACES_EXPORTER";
-    /// The exact address that spans are posted to.
+    /// The exact URL that spans are posted to.
     pub const TRACES_ENDPOINT: &str = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
-    /// The address of a collector; `/v1/traces` is appended.
+    /// The base URL of a collector, to which `/v1/traces` is appended.
     pub const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
     /// The protocol. Only `http/protobuf` is supported.
     pub const PROTOCOL: [&str; 2] = [
         "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL",
         "OTEL_EXPORTER_OTLP_PROTOCOL",
     ];
-    /// The time limit in milliseconds. 0 means no limit.
+    /// The timeout in milliseconds. 0 disables the timeout.
     pub const TIMEOUT: [&str; 2] = [
         "OTEL_EXPORTER_OTLP_TRACES_TIMEOUT",
         "OTEL_EXPORTER_OTLP_TIMEOUT",
@@ -80,10 +80,10 @@ pub mod names {
         "OTEL_EXPORTER_OTLP_TRACES_CLIENT_KEY",
         "OTEL_EXPORTER_OTLP_CLIENT_KEY",
     ];
-    /// The propagators. Only `tracecontext` is passed on.
+    /// The propagators. Only `tracecontext` is propagated.
     pub const PROPAGATORS: &str = "OTEL_PROPAGATORS";
     pub const SAMPLER: &str = "OTEL_TRACES_SAMPLER";
-    /// The share of traces to record, from 0 to 1, for samplers that select by trace id.
+    /// The fraction of traces to record, from 0 to 1, for trace ID ratio samplers.
     pub const SAMPLER_ARG: &str = "OTEL_TRACES_SAMPLER_ARG";
     pub const QUEUE_MAX: &str = "OTEL_BSP_MAX_QUEUE_SIZE";
     /// The delay in milliseconds.
@@ -92,18 +92,17 @@ pub mod names {
     pub const SERVICE_NAME: &str = "OTEL_SERVICE_NAME";
 }
 
-/// The specification's default, like all defaults here.
+/// The default endpoint. All defaults here come from the specification.
 const ENDPOINT: &str = "http://localhost:4318/v1/traces";
 const TIMEOUT: Duration = Duration::from_secs(10);
 const QUEUE_MAX: usize = 2048;
 const DELAY: Duration = Duration::from_secs(5);
 
-/// The largest accepted size of the queue. It is ample for any process, and a far larger number
-/// would only take memory.
+/// The maximum accepted queue size. It is ample for any process, and a much larger queue would only waste memory.
 const QUEUE_MOST: usize = 1 << 20;
 
 impl Traces {
-    /// Reads the settings from the variables that `var` looks up.
+    /// Reads the settings, using `var` to look up environment variables.
     pub fn read(var: &dyn Fn(&str) -> Option<String>) -> Self {
         let mut reading = Reading {
             var,
@@ -118,7 +117,7 @@ impl Traces {
 }
 
 impl Collector {
-    /// A collector with default options.
+    /// Creates a collector with default options.
     pub fn at(endpoint: String) -> Self {
         Self {
             endpoint,
@@ -133,7 +132,7 @@ impl Collector {
         }
     }
 
-    /// The collector's address without path and credentials, safe to show.
+    /// Returns the collector's URL without its path or credentials, which is safe to display.
     pub fn origin(&self) -> String {
         reqwest::Url::parse(&self.endpoint)
             .map(|url| url.origin().ascii_serialization())
@@ -154,7 +153,7 @@ impl Reading<'_> {
             return None;
         }
         let collector = Collector::at(self.endpoint(asked.is_some())?);
-        let spoken = "spans are sent as `http/protobuf`, usually to port 4318";
+        let spoken = "spans are always sent as `http/protobuf`, usually to port 4318";
         let _ = self.first(&names::PROTOCOL, spoken, |text| {
             (text == "http/protobuf").then_some(())
         });
@@ -165,7 +164,7 @@ impl Reading<'_> {
                 .then_some(())
         });
         let _ = self.secret(&names::HEADERS, PAIRS, pairs);
-        let passed_on = "`tracecontext` is passed on, and nothing else";
+        let passed_on = "only `tracecontext` is propagated";
         let _ = self.first(&[names::PROPAGATORS], passed_on, |text| {
             let names: Vec<&str> = text.split(',').map(str::trim).collect();
             let is_known = |name: &&str| ["tracecontext", "baggage"].contains(name);
@@ -179,10 +178,10 @@ impl Reading<'_> {
             let [_, certificate] = names::CLIENT_CERTIFICATE;
             let [_, key] = names::CLIENT_KEY;
             self.ignored.push(format!(
-                "only one of `{certificate}` and `{key}` is set, which is ignored: set both"
+                "ignoring the client certificate because only one of `{certificate}` and `{key}` is set: set both"
             ));
         }
-        let milliseconds = "use milliseconds";
+        let milliseconds = "use a number of milliseconds";
         Some(Collector {
             timeout: match self.first(&names::TIMEOUT, milliseconds, |text| text.parse().ok()) {
                 Some(0) => None,
@@ -191,14 +190,18 @@ impl Reading<'_> {
             },
             sampler: self.sampler().unwrap_or(collector.sampler),
             queue_max: self
-                .first(&[names::QUEUE_MAX], "use a number from 1 on", |text| {
-                    let spans = text.parse().ok()?;
-                    (1..=QUEUE_MOST).contains(&spans).then_some(spans)
-                })
+                .first(
+                    &[names::QUEUE_MAX],
+                    "use a number from 1 to 1048576",
+                    |text| {
+                        let spans = text.parse().ok()?;
+                        (1..=QUEUE_MOST).contains(&spans).then_some(spans)
+                    },
+                )
                 .unwrap_or(collector.queue_max),
             delay: self
                 .first(&[names::DELAY], milliseconds, |text| {
-                    // With a delay of zero the SDK would poll an empty queue without a pause.
+                    // With a zero delay, the SDK would busy-poll an empty queue.
                     text.parse::<u64>().ok().map(|ms| ms.max(1))
                 })
                 .map_or(collector.delay, Duration::from_millis),
@@ -225,8 +228,7 @@ impl Reading<'_> {
     }
 
     fn sampler(&mut self) -> Option<Sampler> {
-        const KNOWN: &str = "use `always_on`, `always_off` or `traceidratio`, also with `parentbased_` \
-            before it";
+        const KNOWN: &str = "use `always_on`, `always_off` or `traceidratio`, optionally prefixed with `parentbased_`";
         let named = self.first(&[names::SAMPLER], KNOWN, |text| {
             let root = text.strip_prefix("parentbased_").unwrap_or(text);
             let sampler = match root {
@@ -267,14 +269,14 @@ impl Reading<'_> {
         self.read(names, expected, parse, |value| format!("`{value}`"))
     }
 
-    /// Like [`Self::first`], for values that may contain a password.
+    /// Like [`Self::first`], but never displays the value, which may contain a password.
     fn secret<T>(
         &mut self,
         names: &[&'static str],
         expected: &str,
         parse: impl Fn(&str) -> Option<T>,
     ) -> Option<T> {
-        self.read(names, expected, parse, |_| "(not shown)".to_owned())
+        self.read(names, expected, parse, |_| "(redacted)".to_owned())
     }
 
     fn read<T>(
@@ -293,7 +295,7 @@ impl Reading<'_> {
                 return parsed;
             }
             let shown = shown(&value);
-            let line = format!("`{name}` is {shown}, which is ignored: {expected}");
+            let line = format!("ignoring the value {shown} of `{name}`: {expected}");
             self.ignored.push(line);
         }
         None
@@ -305,7 +307,7 @@ fn flag(text: &str) -> Option<bool> {
     (is("true") || is("false")).then(|| is("true"))
 }
 
-/// Returns `true` for OTLP, which may be one of several exporters.
+/// Returns `Some(true)` if the exporters include OTLP, and `Some(false)` for `none`.
 fn exporter(text: &str) -> Option<bool> {
     let names = || text.split(',').map(str::trim);
     if names().any(|name| name == "otlp") {
@@ -319,7 +321,7 @@ fn is_http(endpoint: &str) -> bool {
         .is_ok_and(|url| matches!(url.scheme(), "http" | "https") && url.has_host())
 }
 
-const PAIRS: &str = "use `key=value,key=value`, values percent-encoded";
+const PAIRS: &str = "use `key=value,key=value` with percent-encoded values";
 
 fn pairs(text: &str) -> Option<Vec<(String, String)>> {
     let parts = text.split(',').filter(|part| !part.trim().is_empty());

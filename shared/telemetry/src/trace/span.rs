@@ -1,5 +1,5 @@
-//! Spans, and the derivation of their ids. The types of the ids, and everything else that the
-//! protocol defines, come from the crate `opentelemetry`.
+//! Spans and the derivation of their IDs. The ID types and all other protocol types come from the `opentelemetry`
+//! crate.
 
 use std::{
     borrow::Cow,
@@ -15,7 +15,7 @@ use opentelemetry_sdk::trace::{SpanData, SpanEvents, SpanLinks};
 
 use super::is_well_formed;
 
-/// A finished piece of work, and the span that it belongs to.
+/// A finished span and its parent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Span {
     pub context: SpanContext,
@@ -25,7 +25,7 @@ pub struct Span {
     pub began: Timestamp,
     pub ended: Timestamp,
     pub attributes: Vec<KeyValue>,
-    /// The description of the error, if there was one.
+    /// The error description, if the operation failed.
     pub error: Option<String>,
 }
 
@@ -33,12 +33,12 @@ pub struct Span {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Above {
     pub id: SpanId,
-    /// True if the parent was named by a request or a message.
+    /// True if the parent came from a request or a message.
     pub is_remote: bool,
 }
 
 impl Above {
-    /// A parent in this process.
+    /// Returns a parent in this process.
     pub fn here(id: SpanId) -> Self {
         Self {
             id,
@@ -79,7 +79,7 @@ fn instant(at: Timestamp) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_millis(u64::try_from(at.as_millis()).unwrap_or(0))
 }
 
-/// Reads a well-formed `traceparent` and its `tracestate`.
+/// Parses a `traceparent` and its `tracestate`. Returns `None` if the `traceparent` is malformed.
 pub fn context(traceparent: &str, tracestate: Option<&str>) -> Option<SpanContext> {
     if !is_well_formed(traceparent) {
         return None;
@@ -94,35 +94,35 @@ pub fn context(traceparent: &str, tracestate: Option<&str>) -> Option<SpanContex
     Some(SpanContext::new(trace, span, flags, true, state))
 }
 
-/// Another span of the same trace, in this process.
+/// Returns the context of another span in the same trace, in this process.
 pub fn beside(context: &SpanContext, span: SpanId) -> SpanContext {
     let (trace, flags) = (context.trace_id(), context.trace_flags());
     SpanContext::new(trace, span, flags, false, context.trace_state().clone())
 }
 
-/// Writes the `traceparent` for a span.
+/// Formats the `traceparent` of a span.
 pub fn traceparent(context: &SpanContext) -> String {
     let (trace, span) = (context.trace_id(), context.span_id());
     format!("00-{trace}-{span}-{:02x}", context.trace_flags())
 }
 
-/// The span id of an event: the first 8 bytes of the event's id.
+/// Returns an event's span ID: the first 8 bytes of the event ID.
 pub fn of_event(id: EventId) -> SpanId {
     first_of(id.uuid().as_bytes())
 }
 
-/// The span id of the call that follows a stored `step.started`.
+/// Returns the span ID of the call that follows a stored `step.started`.
 pub fn of_call(started: EventId) -> SpanId {
     let digest = Digest::of_parts([b"call".as_slice(), started.uuid().as_bytes()]);
     first_of(digest.bytes())
 }
 
-/// A random span id, for spans without an event.
+/// Returns a random span ID, for spans that have no event.
 pub fn of_random(bytes: [u8; 32]) -> SpanId {
     first_of(&bytes)
 }
 
-/// The first 8 bytes. An id must not be all zero, but that does not happen by chance.
+/// Builds a span ID from the first 8 bytes. An all-zero ID is invalid, but too unlikely to occur by chance.
 fn first_of(bytes: &[u8]) -> SpanId {
     let mut id = [0; 8];
     for (to, from) in id.iter_mut().zip(bytes) {

@@ -1,4 +1,4 @@
-//! The span of an event. It contains nothing that the event itself does not say.
+//! Builds the span of an event, using only data that the event itself contains.
 
 use std::borrow::Cow;
 
@@ -20,21 +20,21 @@ use super::span::{self, Above, Span};
 /// The parent of an event's span.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Parent {
-    /// The event of the same aggregate that is its cause.
+    /// The event in the same aggregate that caused this one.
     Cause,
-    /// The span that the cause's `traceparent` names. This is the span of the aggregate's first
-    /// event, or, for that event itself, the span of the request.
+    /// The span in the cause's `traceparent`. This is the span of the aggregate's first event or, for that event
+    /// itself, the span of the request.
     Trace,
-    /// No parent: the span begins its trace.
+    /// No parent: this is the root span of its trace.
     Root,
-    /// A span of this process that ended at an instant.
+    /// A span in this process, with its end time.
     Span { id: SpanId, ended: Timestamp },
 }
 
 type Attributes = Vec<KeyValue>;
 
-/// The span of an event that was stored after `before`. Returns `None` if the event has no trace,
-/// or if its trace is not sampled.
+/// Returns the span of an event that was stored after `before`, or `None` if the event has no trace or its trace is
+/// not sampled.
 pub fn span(
     recorded: &Recorded,
     before: Option<&Head>,
@@ -102,16 +102,16 @@ const VERDICT: &str = "control_plane.verdict";
 const TIER: &str = "control_plane.risk_tier";
 pub const CODE: &str = "error.type";
 
-/// The name of a skill at one exact content, for traces.
+/// Formats a pinned skill as `key@version` for traces.
 pub fn pinned(pin: &Pin) -> String {
     format!("{}@{}", pin.key, pin.version)
 }
 
-/// The additional attributes of an event, and its error if something went wrong. Texts written by
-/// people, and the inputs and outputs of steps, are never sent to a collector.
+/// Returns an event's additional span attributes, and its error if it records a failure. User-written text and step
+/// inputs and outputs are never sent to a collector.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "the others say nothing more than their name"
+    reason = "the other events have no additional attributes"
 )]
 fn said(event: &Event) -> (Attributes, Option<String>) {
     let step = |step: &StepId| text(STEP, step.as_str());
