@@ -7,8 +7,9 @@ test. The `when` condition of the plan compares the test expression with the exp
   passed       The comparison is true. If the test expects an error, the plan is rejected or the condition fails.
   failed       The result differs from the specification, or a valid expression with supported features is rejected.
                Deliberate deviations count as failures.
-  unsupported  The compiler rejects a feature outside the subset in `schemas/plans.md`, even if the test expects an
-               error. Or a plan cannot express the test, for example because the expected value has no literal.
+  unsupported  The compiler rejects a feature outside the subset in `shared/docs/reference/plans.md`, even if the test
+               expects an error. Or a plan cannot express the test, for example because the expected value has no
+               literal.
 
 A condition is only true or false, and CEL equality compares numbers by value. The check therefore does not distinguish
 1, 1u and 1.0, or 0.0 and -0.0. Any error satisfies a test that expects an error.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the scripts of this folder, and the commands of its README and of deploy/adoption.
+"""Runs the scripts of this folder, and the commands of the client and adoption guides in shared/docs.
 
 Starts `controlplane up` on free ports, in a temporary folder, and installs there what the scripts
 import, at the versions and hashes that are pinned here. On the pages, blocks of `sh` are run, one
@@ -28,9 +28,10 @@ from typing import Any
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
-ADOPTION = [ROOT / "deploy" / "adoption" / f"{name}.md" for name in ("README", "observe", "advise", "gate", "execute")]
+GUIDES = ROOT / "shared" / "docs" / "guides"
+STAGES = [GUIDES / "adoption" / f"{name}.md" for name in ("observe", "advise", "gate", "execute")]
 # Pages that are read one after the other, in one shell.
-SESSIONS = [[HERE / "README.md"], ADOPTION]
+SESSIONS = [[GUIDES / "clients.md"], [GUIDES / "adoption.md", *STAGES]]
 # The limit for `up`, and for each script and page. A machine that does other things too is slow.
 WITHIN_S = 60
 NODE_AT_LEAST = 20

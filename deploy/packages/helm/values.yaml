@@ -54,14 +54,14 @@ access:
   # client for `signIn`, is at /run/sessions.
   sessionsSecret: ""
 
-# Who can be told that something waits: services/notifier/README.md.
+# Who can be told that something waits: shared/docs/guides/notifications.md.
 notices:
   # A secret with `destinations.json` and the files that it names. Without it, no notifier runs.
   secret: ""
   # Where people reach the console, for the links in notices.
   consoleUrl: ""
 
-# Agents may call what is installed: services/controlplane/agents.md.
+# Agents may call what is installed: shared/docs/guides/agents.md.
 mcp:
   enabled: false
   replicas: 2

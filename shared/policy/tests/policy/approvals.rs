@@ -61,8 +61,8 @@ permit (principal, action == Action::"runAssisted", resource);"#,
 
 #[test]
 fn the_deputies_of_the_page_are_part_of_the_rule() {
-    let page = include_str!("../../README.md");
-    let (_, section) = page.split_once("### Deputies and escalation\n").unwrap();
+    let page = include_str!("../../../docs/guides/policies.md");
+    let (_, section) = page.split_once("## Add deputies and escalation\n").unwrap();
     let example = section.split("```").nth(1).unwrap();
     let example = example
         .replace("cedar\n", "")

@@ -1,4 +1,4 @@
-//! The examples of `shared/policy/README.md`.
+//! The examples of `shared/docs/guides/budgets.md`.
 
 use contracts::{
     bundle::Bundle,
@@ -16,8 +16,8 @@ use crate::{
 
 /// The shipped policies with the examples of the page, which speak of other skills.
 fn documented() -> Bundle {
-    let page = include_str!("../../README.md");
-    let (_, section) = page.split_once("## Limits over time\n").unwrap();
+    let page = include_str!("../../../docs/guides/budgets.md");
+    let (_, section) = page.split_once("## Define and enforce a budget\n").unwrap();
     let (section, _) = section.split_once("\n## ").unwrap();
     let section = section
         .replace("acme.payments/refund", "refunds/refund")

@@ -19,7 +19,7 @@ use crate::{
     world::{World, grace},
 };
 
-const PAGE: &str = include_str!("../../../policy/plans.md");
+const PAGE: &str = include_str!("../../../docs/reference/policy-examples.md");
 
 /// A skill with an action of each kind.
 fn shop() -> SkillManifest {
@@ -193,5 +193,5 @@ async fn the_page_of_examples_says_what_comes_of_each() {
         }
     }
     assert!(count >= 60, "{count} examples");
-    expect_file!["../../../policy/plans.md"].assert_eq(&page);
+    expect_file!["../../../docs/reference/policy-examples.md"].assert_eq(&page);
 }
