@@ -1,6 +1,6 @@
-//! The queries, with one module for each aggregate.
+//! Query handlers, with one module per aggregate.
 //!
-//! * [`cursor`]: the place where a list continues
+//! * [`cursor`]: pagination cursors
 //! * [`values`]: the inputs and outputs of steps
 
 pub mod action;
@@ -21,10 +21,10 @@ pub mod values;
 use contracts::{operations::bounds::LIMIT_MAX, plan::Finding, problem::Problem};
 use edge::http::input::{INVALID_VALUE, finding, invalid};
 
-/// The number of items in a page if the caller does not choose one.
+/// The default page size.
 const LIMIT: u32 = 50;
 
-/// Everything that is wrong with an input that has the right form.
+/// The validation errors of an input that is structurally valid.
 #[derive(Default)]
 struct Findings(Vec<Finding>);
 
@@ -36,7 +36,8 @@ impl Findings {
     fn limit(&mut self, asked: Option<u32>) -> u32 {
         let limit = asked.unwrap_or(LIMIT);
         if !(1..=LIMIT_MAX).contains(&limit) {
-            let message = format!("use 1 to {LIMIT_MAX}, and `cursor` for what follows");
+            let message =
+                format!("use a value from 1 to {LIMIT_MAX}, and `cursor` to get more results");
             self.add("/limit", INVALID_VALUE, message);
         }
         limit

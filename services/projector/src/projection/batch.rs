@@ -1,4 +1,4 @@
-//! A batch: the changes that follow from its events, and the transaction that stores them.
+//! A batch of events: the changes derived from it, and the transaction that stores them.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -35,8 +35,8 @@ use crate::{
 };
 
 impl Model {
-    /// Tries once to store a batch. Returns the state of each event's execution after the event, or `None` if
-    /// the service stops.
+    /// Makes one attempt to store a batch. Returns the execution state after each event, or `None` if the service
+    /// is stopping.
     pub(super) async fn store_once(
         &mut self,
         entries: &[Entry],
@@ -47,7 +47,7 @@ impl Model {
             reached.advance(entry.position);
         }
         let mut write = write::begin(&mut self.writer.connection).await?;
-        // This comes first, so that everything read below was stored by this process.
+        // Do this first, to ensure that everything read below was stored by this process.
         write.advance(&self.reached, &reached).await?;
         let begun = write.begun(first_events(entries, &self.folds)).await?;
         let mut batch = Batch {
@@ -78,7 +78,7 @@ impl Model {
     }
 }
 
-/// The changes that follow from the events of a batch, within its transaction.
+/// The changes derived from a batch of events, within its transaction.
 struct Batch<'w, 'e> {
     write: Write<'w>,
     folds: &'w mut Folds,
@@ -88,14 +88,14 @@ struct Batch<'w, 'e> {
     executions: Vec<(AggregateId, Fold)>,
     /// The index of each execution in `executions`.
     places: HashMap<AggregateId, usize>,
-    /// Skills, policies and schedules. They are folded from the stored events, after the events of this batch are
-    /// stored.
+    /// The affected skills, policies and schedules. They are folded from the database after this batch's events
+    /// have been stored.
     others: BTreeSet<AggregateId>,
-    /// Versions of aggregates that are not folded here. They show if a version was written twice.
+    /// The versions seen for aggregates that are not folded here, used to detect a version that was written twice.
     versions: BTreeSet<(AggregateId, u64)>,
-    /// Incidents that this batch reveals.
+    /// Incidents detected in this batch.
     incidents: Vec<Incident>,
-    /// Events of incidents that were raised before.
+    /// Events of incidents that were already raised.
     reported: Vec<&'e Recorded>,
 }
 
@@ -186,8 +186,7 @@ impl<'e> Batch<'_, 'e> {
         Ok(())
     }
 
-    /// Returns the fold up to the event before this one: from this batch, from memory, or from the stored
-    /// events.
+    /// Returns the fold up to the preceding event, from this batch, the cache, or the stored events.
     async fn fold_of(&mut self, aggregate: &AggregateId) -> Result<Option<&mut Fold>, WriteError> {
         let place = if let Some(place) = self.places.get(aggregate) {
             *place
@@ -208,7 +207,7 @@ impl<'e> Batch<'_, 'e> {
     async fn stored_fold(&mut self, aggregate: &AggregateId) -> Result<Fold, WriteError> {
         let (mut tale, mut bytes, mut kept) = (Tale::Sound(Execution::NeverReceived), 0, 0);
         let (mut effects, mut progress) = (Effects::default(), Progress::default());
-        // Events are read one at a time, because those of an execution may not fit into memory.
+        // Read events one at a time, because an execution's history may not fit in memory.
         let mut stored = self.write.events_of(aggregate);
         while let Some(raw) = stored.try_next().await? {
             bytes += raw.payload.len();
@@ -258,7 +257,7 @@ impl<'e> Batch<'_, 'e> {
         } = self;
         write.events(&events).await?;
         write.trees(before, reached).await?;
-        // The rows are sorted, so that neighbours in the database are written one after the other.
+        // Sort the rows, so that adjacent database rows are written consecutively.
         executions.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
         execution_rows(&mut write, &mut executions).await?;
         for aggregate in &others {
@@ -277,7 +276,7 @@ impl<'e> Batch<'_, 'e> {
     }
 }
 
-/// Adds an event to the fold. Returns the reason if that breaks the history.
+/// Applies an event to the fold. If the event breaks the history, also returns the reason.
 fn next(state: Execution, recorded: &Recorded) -> (Tale, Option<Break>) {
     if let Err(fault) = history::follows(state.head(), recorded) {
         return (Tale::Broken, Some(Break::fault(recorded, &fault)));
@@ -291,7 +290,7 @@ fn next(state: Execution, recorded: &Recorded) -> (Tale, Option<Break>) {
     }
 }
 
-/// Builds the row of an execution whose history is unbroken.
+/// Builds the row of an execution whose history is intact.
 fn row(tale: &Tale) -> Option<ExecutionRow> {
     match tale {
         Tale::Sound(Execution::Known(known)) => Some(ExecutionRow::of(known)),
@@ -319,7 +318,7 @@ fn is_asked_for(standing: &Standing) -> bool {
     standing.requester.is_some()
 }
 
-/// Returns the executions that begin in a batch.
+/// Returns the executions whose first event is in the batch.
 fn first_events<'e>(entries: &'e [Entry], folds: &Folds) -> BTreeSet<&'e AggregateId> {
     let recorded = entries.iter().filter_map(|it| it.recorded.as_ref().ok());
     let first = recorded.filter(|it| it.version() == 1);
@@ -329,7 +328,7 @@ fn first_events<'e>(entries: &'e [Entry], folds: &Folds) -> BTreeSet<&'e Aggrega
         .collect()
 }
 
-/// Returns true if more events are expected. After an end, only a retry can follow.
+/// Returns whether more events are expected. Once an execution has finished, only a retry can follow.
 fn is_under_way(tale: &Tale) -> bool {
     match tale {
         Tale::Sound(Execution::Known(known)) => !known.is_ended(),
@@ -377,7 +376,7 @@ async fn execution_rows(
         fold.waiting = waiting;
         let used = row.skills();
         if used != fold.skills {
-            // The stored skills of a broken history are unknown, so they are always removed.
+            // The stored skills of a corrupt history are unknown, so always remove them.
             if !fold.skills.is_empty() || !is_sound {
                 write.no_execution_skills(aggregate).await?;
             }
@@ -398,9 +397,8 @@ async fn execution_rows(
     Ok(())
 }
 
-/// Builds the row of an execution as it was before its history broke, or returns `None` if its first event is
-/// already broken. Events are read one at a time, and therefore twice, because those of an execution may not
-/// fit into memory.
+/// Builds the row of an execution from the intact prefix of its corrupt history. Returns `None` if the first event
+/// is already invalid. The history may not fit in memory, so events are streamed, which requires two passes.
 async fn broken(
     write: &mut Write<'_>,
     aggregate: &AggregateId,
@@ -431,7 +429,7 @@ async fn broken(
     }))
 }
 
-/// Returns the number of events before the history breaks, and the reason for the break.
+/// Returns the number of intact events at the start of a history, and the cause of the break.
 async fn sound_events(
     write: &mut Write<'_>,
     aggregate: &AggregateId,
@@ -453,7 +451,8 @@ async fn sound_events(
     Ok((count, None))
 }
 
-/// Writes the rows of a skill, a schedule, or a workspace's policies. They are few and change rarely.
+/// Writes the rows of a skill, a schedule, or a workspace's policies. There are few of these, and they rarely
+/// change.
 async fn other_rows(write: &mut Write<'_>, aggregate: &AggregateId) -> Result<(), WriteError> {
     let stored = write.history(aggregate).await?;
     let (events, _) = history::sound(&stored);

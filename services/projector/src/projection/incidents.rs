@@ -1,4 +1,4 @@
-//! The incidents that the projection raises about the log. It is the only service that reads all of it.
+//! Incidents that the projection raises about the log. The projector is the only service that reads the entire log.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::history::{Break, POISON};
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Describes a message that this binary cannot read. The other services raise the same incident.
+/// Builds the incident for a message that this binary cannot decode. The other services raise the same incident.
 pub fn unreadable(subject: &str, error: &Unreadable) -> Incident {
     let workspace = subject
         .split('.')
@@ -33,7 +33,7 @@ pub fn unreadable(subject: &str, error: &Unreadable) -> Incident {
     }
 }
 
-/// Describes a history that breaks at an event.
+/// Builds the incident for a history that breaks at an event.
 pub fn broken(recorded: &Recorded, broken: &Break) -> Incident {
     let aggregate = &recorded.subject.aggregate;
     Incident {
@@ -46,8 +46,8 @@ pub fn broken(recorded: &Recorded, broken: &Break) -> Incident {
     }
 }
 
-/// Stores an incident before the faulty event is passed over. The call waits while the broker is away, as
-/// nothing else could be read then either. An incident that can never be stored stops nothing.
+/// Stores an incident before the faulty event is skipped. Blocks while the broker is unreachable, since nothing
+/// else could be read then either. A permanent failure to store the incident does not block the projection.
 pub async fn raise(host: &Host, incident: &Incident) -> Stored {
     loop {
         let raised = incident::raise(host, incident).await;
@@ -60,16 +60,16 @@ pub async fn raise(host: &Host, incident: &Incident) -> Stored {
             tracing::error!(
                 reason,
                 about = incident.about,
-                "an incident cannot be stored"
+                "failed to store an incident, giving up"
             );
             return Stored::Yes;
         }
         tracing::warn!(
             reason,
             about = incident.about,
-            "an incident is not stored yet"
+            "failed to store an incident, will retry"
         );
-        let why = Why::of("an incident cannot be stored: see the log of the process");
+        let why = Why::of("cannot store an incident: see the process logs");
         host.health.unready("incidents", why);
         tokio::select! {
             () = tokio::time::sleep(RETRY_AFTER) => {}

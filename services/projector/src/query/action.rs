@@ -28,7 +28,7 @@ struct Offered<'c> {
     action: &'c ActionDefinition,
 }
 
-/// Lists the actions of the skills that a plan compiles against now.
+/// Lists the actions of the skills that plans currently compile against.
 pub async fn list(
     api: &Api,
     principal: &Principal,
@@ -92,7 +92,7 @@ pub async fn list(
     })
 }
 
-/// Returns all actions that a plan may use, by skill and then by name.
+/// Returns all actions that a plan may use, ordered by skill and then by name.
 fn offered<'c>(catalogue: &'c Catalogue, workspace: &'c WorkspaceId) -> Vec<Offered<'c>> {
     let usable = catalogue.usable(workspace);
     let keys: BTreeSet<&SkillKey> = usable.map(|skill| &skill.pin.key).collect();
@@ -110,7 +110,7 @@ fn offered<'c>(catalogue: &'c Catalogue, workspace: &'c WorkspaceId) -> Vec<Offe
     actions.collect()
 }
 
-/// Checks for each name whether workers serve it. Each name is asked for only once.
+/// Checks whether a worker is connected for each entry point. Each entry point is queried only once.
 async fn served<'c>(
     api: &Api,
     workspace: &WorkspaceId,
@@ -139,7 +139,7 @@ impl Offered<'_> {
         format!("{}/{}", self.skill.pin.key, self.name)
     }
 
-    /// Returns true if the name, a description or a label contains `text`, which must be in lower case.
+    /// Returns whether the name, a description or a label contains `text`, which must be lowercase.
     fn says(&self, text: &str) -> bool {
         let descriptions = [&self.action.description, &self.skill.metadata.description];
         let descriptions = descriptions.into_iter().flatten();

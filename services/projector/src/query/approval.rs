@@ -15,7 +15,7 @@ use crate::{
     sight::Sight,
 };
 
-/// Lists open approvals. A caller who may not vote at all sees them only with `all`.
+/// Lists pending approvals. A caller who may not vote at all sees them only with `all`.
 pub async fn list(
     api: &Api,
     principal: &Principal,
@@ -47,7 +47,7 @@ pub async fn list(
     })
 }
 
-/// Returns the entry for the caller, without the inputs if the caller may not see them.
+/// Returns the entry as shown to the caller, omitting the inputs if the caller may not see them.
 fn seen(sight: &Sight, item: Waiting) -> ApprovalSummary {
     let Waiting {
         mut summary,

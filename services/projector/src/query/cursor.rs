@@ -1,4 +1,4 @@
-//! Cursors: opaque texts that name a list, and the item after which it continues. A cursor grants nothing,
+//! Cursors: opaque strings that identify a list and the item after which it continues. A cursor grants no access,
 //! because the list contains only what the caller may see.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
@@ -9,17 +9,16 @@ use serde_json::Value;
 
 use super::Findings;
 
-/// The code of a cursor that was made for another list.
+/// The error code for a cursor that belongs to a different list.
 const OTHER_FILTERS: &str = "CURSOR_OF_OTHER_FILTERS";
 
-/// The maximum number of characters of a cursor. Real ones are shorter, because the key of an item is one or
-/// two ids.
+/// The maximum length of a cursor. Real cursors are shorter, because an item's key is only one or two IDs.
 const CHARS_MAX: usize = 1024;
 
-/// The number of bytes of the list's digest in its cursors.
+/// The number of bytes of the list's digest that a cursor contains.
 const LIST_BYTES: usize = 8;
 
-/// The members of an input that choose a part of a list, and do not change the list.
+/// The input fields that select a page without changing which list it belongs to.
 const PART: [&str; 4] = ["limit", "offset", "cursor", "atLeast"];
 
 /// A list, identified by its operation, workspace and filters.
@@ -47,7 +46,7 @@ impl List {
         URL_SAFE_NO_PAD.encode(bytes)
     }
 
-    /// Returns the key in a cursor, and true if the cursor was made for this list.
+    /// Returns whether the cursor belongs to this list, and the key it contains.
     pub fn key(&self, cursor: &str) -> Option<(bool, String)> {
         let bytes = (cursor.len() <= CHARS_MAX).then(|| URL_SAFE_NO_PAD.decode(cursor));
         let bytes = bytes?.ok()?;
@@ -55,7 +54,7 @@ impl List {
         Some((list == self.0, std::str::from_utf8(key).ok()?.to_owned()))
     }
 
-    /// Returns the key of the item after which the list continues, as `parse` reads it.
+    /// Returns the key of the item after which the list continues, parsed with `parse`.
     pub(super) fn read<T>(
         &self,
         cursor: Option<&str>,
@@ -68,12 +67,13 @@ impl List {
         match key {
             Some((true, key)) => Some(key),
             Some((false, _)) => {
-                let message = "it was made for other filters: send them again with it, or leave it";
+                let message = "the cursor was issued for different filters: repeat the original filters, or omit the cursor";
                 findings.add("/cursor", OTHER_FILTERS, message);
                 None
             }
             None => {
-                let message = "take it unchanged from `nextCursor` of an earlier answer";
+                let message =
+                    "invalid cursor: copy it unchanged from `nextCursor` in an earlier response";
                 findings.add("/cursor", INVALID_VALUE, message);
                 None
             }

@@ -23,8 +23,8 @@ use crate::{
     log,
 };
 
-/// The maximum number of bytes of events in one answer. A caller who needs more can export the log.
-/// It is enough for a step with the largest inputs and the largest result.
+/// The maximum size of the events in one response. It is enough for a step with the largest inputs and the largest
+/// result. A caller who needs more can export the log.
 const BYTES_MAX: usize = 96 * 1024 * 1024;
 
 /// Loads the signer of this log's checkpoints, if one is configured.
@@ -87,16 +87,16 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     })
 }
 
-/// Waits until the read model has caught up with the log. The signature covers what the log holds, and not
-/// what the read model has read.
+/// Waits until the read model has caught up with the log. The signature must cover the log's contents, not just
+/// what the read model has read so far.
 async fn is_current(api: &Api, at_least: Option<&Positions>) -> Result<(), Problem> {
     api.reached.at_least(at_least).await?;
     let end = log::end(&api.host, api.host.journal.streams()).await?;
     api.reached.at_least(Some(&end)).await
 }
 
-/// Proves the growth of each stream that is at least as long as in `since`. A shorter stream needs no proof:
-/// its size already shows that events are missing.
+/// Returns a consistency proof for each stream that is at least as long as in `since`. A shorter stream needs no
+/// proof, because its size already shows that events are missing.
 async fn consistency(
     moment: &mut Moment,
     since: Option<&Positions>,
@@ -115,7 +115,7 @@ async fn consistency(
     Ok(Some(proofs))
 }
 
-/// Returns the events of an execution, after the skill and policy events that it was decided on.
+/// Returns the skill and policy events that an execution's decisions were based on, followed by its own events.
 async fn found(
     moment: &mut Moment,
     workspace: &WorkspaceId,
@@ -167,8 +167,8 @@ fn signs(api: &Api) -> Result<&Signatory, Problem> {
 fn bounded(found: Option<Vec<Found>>) -> Result<Vec<Found>, Problem> {
     found.ok_or_else(|| {
         let detail = format!(
-            "there are more than {BYTES_MAX} bytes of it: write the log with `events export`, and \
-             check that against a checkpoint"
+            "the evidence exceeds {BYTES_MAX} bytes: export the log with `events export` and verify it \
+             against a checkpoint"
         );
         Problem::new(Code::AnswerTooLarge, detail)
     })

@@ -41,7 +41,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     Progress::of(&history.events).tell(&mut execution);
     let values = if input.include_payloads == Some(true) {
         Sight::of(principal).require(trace::requester(&history.events))?;
-        // A broken history has no values to show.
+        // A corrupt history has no values to show.
         let state = Execution::fold(&history.events);
         state
             .known()
@@ -57,8 +57,8 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     })
 }
 
-/// Answers from the record that the read model keeps of long histories, once it has caught up with the log.
-/// Returns `None` if the history is short or broken. It is then read from the log.
+/// Responds from the read model's record of a long history, once that record has caught up with the log. Returns
+/// `None` if the history is short or corrupt, in which case it is read from the log.
 async fn folded(
     api: &Api,
     principal: &Principal,
@@ -74,7 +74,7 @@ async fn folded(
         return Ok(None);
     };
     let mut position = log::wanted(api, at_least).await?;
-    // The caller then reads the whole history, and reports any fault in the log.
+    // On failure, the caller reads the whole history and reports any error from the log.
     let Ok(Some((last, head))) = api.host.journal.head(&aggregate).await else {
         return Ok(None);
     };
@@ -187,7 +187,7 @@ fn from(list: &List, input: &ListInput, findings: &mut Findings) -> From {
         findings.add(
             "/offset",
             INVALID_VALUE,
-            "a cursor says where the list goes on: leave one of the two",
+            "`offset` cannot be combined with `cursor`: remove one of them",
         );
     }
     let after = list.read(input.cursor.as_deref(), place, findings);
@@ -203,7 +203,7 @@ fn key(item: &ExecutionSummary, sort: Sort) -> Option<String> {
     Some(key_of(Place { at, id }))
 }
 
-/// Returns the key of an execution in a cursor.
+/// Returns an execution's cursor key.
 pub(super) fn key_of(Place { at, id }: Place) -> String {
     format!("{} {id}", at.as_millis())
 }

@@ -25,13 +25,13 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     let behind = behind.inspect_err(|error| {
         tracing::debug!(
             reason = chain(error),
-            "how much is not read yet is not known"
+            "cannot determine the read model's lag"
         );
     });
     let is_told = tells_people(api, principal).await;
     let services = Service::ALL.into_iter().filter_map(|service| {
         let told = told.get(&service).copied().unwrap_or_default();
-        // Not every control plane has a notifier.
+        // The notifier is optional.
         if service == Service::Notifier && !is_told && told.connections == Some(0) {
             return None;
         }
@@ -52,7 +52,7 @@ pub async fn get(api: &Api, principal: &Principal, input: GetInput) -> Result<Ge
     })
 }
 
-/// True if the caller's workspace has rules for notices.
+/// Returns whether the caller's workspace has notification rules.
 async fn tells_people(api: &Api, principal: &Principal) -> bool {
     let catalogue = api.host.catalogue.confirmed_since(Instant::now()).await;
     catalogue.is_ok_and(|catalogue| {
@@ -62,7 +62,7 @@ async fn tells_people(api: &Api, principal: &Principal) -> bool {
     })
 }
 
-/// The reasons why this process is not ready, as its `/readyz` has them.
+/// Returns the reasons this process is not ready, as reported by its `/readyz`.
 fn reasons(api: &Api, fault: Option<Fault>) -> BTreeMap<String, String> {
     let fault = fault.map(|fault| ("log", Why::from(fault)));
     let reasons = api.host.health.standing().into_iter().chain(fault);
@@ -71,7 +71,7 @@ fn reasons(api: &Api, fault: Option<Fault>) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// The number of events that the read model does not have yet.
+/// Returns the number of events that the read model has not read yet.
 async fn behind(api: &Api, read: &Positions) -> Result<u64, Unavailable> {
     let mut behind = 0;
     for stream in api.host.journal.streams() {

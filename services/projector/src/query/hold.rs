@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::skill::unconfirmed;
 use crate::api::Api;
 
-/// Returns the holds that are placed now, as the catalogue's leader has them.
+/// Returns the active holds, as confirmed by the catalog's leader.
 pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<ListOutput, Problem> {
     let catalogue = api.host.catalogue.confirmed_since(Instant::now()).await;
     let catalogue = catalogue.map_err(|error| unconfirmed(&error))?;

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::skill::unconfirmed;
 use crate::api::Api;
 
-/// Returns the rules and the destinations that they name, as the catalogue's leader has them.
+/// Returns the notification rules and their destinations, as confirmed by the catalog's leader.
 pub async fn list(api: &Api, principal: &Principal, _: ListInput) -> Result<ListOutput, Problem> {
     let catalogue = api.host.catalogue.confirmed_since(Instant::now()).await;
     let catalogue = catalogue.map_err(|error| unconfirmed(&error))?;

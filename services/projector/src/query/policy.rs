@@ -1,11 +1,10 @@
-//! `controlPlane.policy.explain`: answers from the facts recorded with a verdict, and from the bundle that
-//! decided it.
+//! `controlPlane.policy.explain`, which uses the facts recorded with a verdict and the bundle that produced it.
 //!
-//! * [`again`]: judging again, to see whether the result is the same
-//! * [`bundles`]: the bundles that were requested
-//! * `limited`: past steps in the limits of another bundle
-//! * [`engines`]: the loaded bundles, and the threads that judge with them
-//! * [`simulated`]: the verdicts that another bundle would have given
+//! * [`again`]: re-evaluation, to check that the result is unchanged
+//! * [`bundles`]: bundle activation requests
+//! * `limited`: the budget usage of past steps under a different bundle
+//! * [`engines`]: the cache of loaded bundles, and the threads that evaluate them
+//! * [`simulated`]: the verdicts that a different bundle would have produced
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,8 +69,8 @@ pub async fn explain(
     })
 }
 
-/// The bundle that decided, and the sequence of the catalogue at which it was active. The hash is `None` if
-/// no policy was active.
+/// The bundle that produced a verdict, and the catalog position at which it was active. The hash is `None` if no
+/// policy was active.
 struct Question {
     hash: Option<Digest>,
     catalogue: u64,
@@ -119,8 +118,7 @@ fn last_verdict(events: &[Recorded]) -> Option<&PlanVerified> {
     })
 }
 
-/// Returns the latest second verdict on each step since the plan was judged. That one answers the latest
-/// proposal.
+/// Returns each step's latest re-evaluation since the plan was verified, which is the one for its latest proposal.
 fn second_verdicts(events: &[Recorded]) -> BTreeMap<&StepId, &StepJudged> {
     let mut last: BTreeMap<&StepId, &StepJudged> = BTreeMap::new();
     for recorded in events {
@@ -137,8 +135,8 @@ fn second_verdicts(events: &[Recorded]) -> BTreeMap<&StepId, &StepJudged> {
     last
 }
 
-/// The time at which a bundle with budgets or office hours would have evaluated a step last. That is just before its
-/// start, unless the recorded verdict was already such an evaluation.
+/// Returns the time at which a bundle with budgets or time conditions would last have evaluated a step. This is
+/// just before the step started, unless the recorded verdict was already such an evaluation.
 fn evaluated_at(
     facts: &StepFacts,
     judged_at: Timestamp,
@@ -149,7 +147,7 @@ fn evaluated_at(
         .unwrap_or(judged_at)
 }
 
-/// Returns when each step first started since the plan was judged.
+/// Returns the time each step first started since the plan was verified.
 fn starts(events: &[Recorded]) -> BTreeMap<&StepId, Timestamp> {
     let mut first = BTreeMap::new();
     for recorded in events {
@@ -179,7 +177,7 @@ fn of_plan(engine: Option<&Engine>, verified: &PlanVerified) -> ExplainOutput {
             deciding.steps.get_or_insert_default().push(id.clone());
         }
     }
-    // A step without facts was refused before policy was asked.
+    // A step without facts was rejected before policy evaluation.
     for (id, verdict) in &verified.steps {
         if !explanation.steps.contains_key(id) {
             reasons.extend(
@@ -260,7 +258,7 @@ fn not_empty(rules: BTreeMap<StepId, ApprovalRule>) -> Option<BTreeMap<StepId, A
     (!rules.is_empty()).then_some(rules)
 }
 
-/// Lists the reasons of the verdict, then the causes of its risk tier.
+/// Returns the reasons for the verdict, followed by the causes of its risk tier.
 fn reasons(step: &StepExplanation) -> Vec<String> {
     let causes = step.tier.iter();
     let tiers = causes.map(|cause| format!("risk {}: {}", cause.tier.as_str(), cause.because));
@@ -309,12 +307,12 @@ fn version(policy: Option<Digest>) -> String {
 fn members(facts: &Facts) -> Map<String, Value> {
     match serde_json::to_value(facts) {
         Ok(Value::Object(members)) => members,
-        // This cannot happen: facts are a struct of integers, texts and enums.
+        // Unreachable: the facts are a struct of integers, strings and enums.
         Ok(_) | Err(_) => Map::new(),
     }
 }
 
-/// Returns the bundle if it is loaded, else its recorded text.
+/// Returns the loaded bundle if it is cached, and otherwise its recorded JSON.
 async fn bundle(
     api: &Api,
     principal: &Principal,
@@ -324,7 +322,7 @@ async fn bundle(
     if let Some(engine) = api.engines.kept(&hash) {
         return Ok(Bundle::Loaded(engine));
     }
-    // The read model keeps every bundle there ever was, but may not have read this one yet.
+    // The read model keeps every bundle, but may not have read this one yet.
     let activated = Positions::from(Position {
         stream: StreamId::Catalogue,
         sequence: catalogue,

@@ -1,4 +1,4 @@
-//! Judges the recorded facts again with the recorded policy.
+//! Re-evaluates the recorded facts against the recorded policy.
 
 use contracts::{
     canonical::Digest,
@@ -38,19 +38,21 @@ impl<'a> Basis<'a> {
         match self {
             Self::NoPolicy => Ok(None),
             Self::Bundle(engine) => Ok(Some(engine)),
-            Self::Missing => Err(unknown("the bundle it was made by cannot be loaded")),
+            Self::Missing => Err(unknown(
+                "the bundle that produced the verdict cannot be loaded",
+            )),
         }
     }
 }
 
-/// Judges all steps of a plan again.
+/// Re-evaluates all steps of a plan.
 pub fn plan(basis: &Basis<'_>, plan: Option<&Plan>, verified: &PlanVerified) -> Reevaluation {
     let engine = match basis.engine() {
         Ok(engine) => engine,
         Err(unknown) => return unknown,
     };
     let Some(plan) = judged_on_facts(plan, verified) else {
-        return unknown("the plan was refused before policy was asked");
+        return unknown("the plan was rejected before policy evaluation");
     };
     let now = judge_plan(engine, &verified.facts, plan);
     let differs = |id: &&StepId| !is_same(verified.steps.get(*id), now.steps.get(*id));
@@ -71,7 +73,7 @@ pub fn plan(basis: &Basis<'_>, plan: Option<&Plan>, verified: &PlanVerified) -> 
     }
 }
 
-/// Judges one step again, and compares the result with the last verdict.
+/// Re-evaluates one step and compares the result with its latest verdict.
 pub fn step(
     basis: &Basis<'_>,
     compiled: Option<&Plan>,
@@ -85,13 +87,13 @@ pub fn step(
     };
     let (recorded, now) = if let Some(judged) = judged {
         let Some(provisional) = verified.steps.get(id) else {
-            return unknown("there is no first verdict on the step");
+            return unknown("the step has no initial verdict");
         };
         let now = judge_step(engine, &verified.facts, id, &judged.facts, provisional);
         (Some(&judged.verdict), Some(now))
     } else {
         let Some(plan) = judged_on_facts(compiled, verified) else {
-            return unknown("the plan was refused before policy was asked");
+            return unknown("the plan was rejected before policy evaluation");
         };
         let mut now = judge_plan(engine, &verified.facts, plan);
         (verified.steps.get(id), now.steps.remove(id))
@@ -128,7 +130,7 @@ fn unknown(reason: &str) -> Reevaluation {
     }
 }
 
-/// Returns the plan that a verdict is about.
+/// Returns the plan that a verdict applies to.
 pub fn plan_of<'a>(events: &'a [Recorded], verified: &PlanVerified) -> Option<&'a Plan> {
     events.iter().rev().find_map(|recorded| {
         let Event::PlanCompiled(event) = &recorded.event else {

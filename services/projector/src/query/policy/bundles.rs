@@ -1,4 +1,4 @@
-//! `controlPlane.policy.list` and `.get`: the bundles that were requested in a workspace.
+//! `controlPlane.policy.list` and `.get`: the bundles submitted for activation in a workspace.
 
 use contracts::{
     operations::policy::{GetInput, GetOutput, ListInput, ListOutput},

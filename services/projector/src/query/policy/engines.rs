@@ -1,8 +1,8 @@
-//! Loaded bundles, and judging with them. A few questions are judged at once, on other threads than that of
-//! the service.
+//! A cache of loaded bundles, and policy evaluation with them. A limited number of evaluations run concurrently,
+//! off the service's main thread.
 //!
-//! The hash of a bundle determines its bytes, and these determine its loaded form. An answer is therefore the
-//! same whether the bundle was kept, loaded anew, or loaded twice.
+//! A bundle's hash determines its bytes, which determine its loaded form. The result is therefore the same whether
+//! the bundle was cached, reloaded, or loaded twice.
 
 use std::{
     collections::BTreeMap,
@@ -20,29 +20,29 @@ use policy::{bounds, engine::Engine};
 use super::limited;
 use crate::turns::{Limits, Turn, Turns};
 
-/// The maximum number of questions judged at once. Each keeps a processor busy, and the services on the same
-/// machine need some too.
+/// The maximum number of concurrent evaluations. Each occupies a CPU, and other services on the machine need CPU
+/// too.
 pub const JUDGED_AT_ONCE: usize = 2;
 
 const LIMITS: Limits = Limits {
     of_all: JUDGED_AT_ONCE,
     of_one: 1,
-    what: "verdicts explained",
+    what: "policy explanations",
 };
 
-/// The limits on trials, which judge all recorded verdicts with a bundle and take long. They have their own
-/// turns, so that questions about a single verdict do not wait for them.
+/// The limits on simulations, which evaluate all recorded verdicts against a bundle and are slow. They have
+/// separate limits, so that they do not delay requests about a single verdict.
 const TRIALS: Limits = Limits {
     of_all: 1,
     of_one: 1,
-    what: "bundles tried",
+    what: "policy simulations",
 };
 
-/// The maximum number of loaded bundles that are kept. People ask about a few at a time.
+/// The maximum number of cached bundles. Users typically query only a few at a time.
 pub const ENGINES_MAX: usize = 16;
 
-/// The maximum number of bytes of text in the kept bundles: eight of the largest. A loaded bundle takes
-/// several times the size of its text, so the kept ones take tens of megabytes.
+/// The maximum total source size of cached bundles, which is eight times the largest bundle. A loaded bundle takes
+/// several times the size of its source, so the cache can use tens of megabytes.
 pub const TEXT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// The bundle that a verdict was based on.
@@ -55,16 +55,16 @@ pub enum Bundle {
     },
 }
 
-/// The loaded bundles, and the turns of those who judge with them.
+/// The bundle cache and the concurrency limits for evaluations.
 pub struct Engines {
     loaded: Arc<Mutex<Loaded>>,
     turns: Turns,
     trials: Turns,
-    /// How past steps stand in the limits of the bundle that was tried last.
+    /// The budget usage of past steps under the most recently simulated bundle.
     pub(super) limits: Arc<limited::Kept>,
 }
 
-/// The most recently used bundles.
+/// An LRU cache of loaded bundles.
 #[derive(Default)]
 struct Loaded {
     by_hash: BTreeMap<Digest, Kept>,
@@ -90,22 +90,22 @@ impl Default for Engines {
 }
 
 impl Engines {
-    /// Returns the bundle with this hash if it is loaded.
+    /// Returns the bundle with this hash if it is cached.
     pub fn kept(&self, hash: &Digest) -> Option<Arc<Engine>> {
         lock(&self.loaded).used(hash)
     }
 
-    /// Takes the turn of a question. Call this before reading anything for the question.
+    /// Acquires a turn for an explanation. Call this before reading any data for it.
     pub async fn turn(&self, principal: &Principal) -> Result<Turn, Problem> {
         self.turns.take(principal).await
     }
 
-    /// Takes the turn of a trial. Call this before reading anything for the trial.
+    /// Acquires a turn for a simulation. Call this before reading any data for it.
     pub async fn trial(&self, principal: &Principal) -> Result<Turn, Problem> {
         self.trials.take(principal).await
     }
 
-    /// Runs `judge` with a bundle, or with `None` if the bundle is not recorded or no longer loads.
+    /// Runs `judge` with a bundle, or with `None` if the bundle is not recorded or fails to load.
     pub async fn judge<T: Send + 'static>(
         &self,
         turn: Turn,
@@ -120,8 +120,8 @@ impl Engines {
         judging.await
     }
 
-    /// Runs `judge` with a bundle that need not be recorded, or returns everything that is wrong with the
-    /// bundle.
+    /// Runs `judge` with a bundle that does not have to be recorded, or returns all of the bundle's validation
+    /// errors.
     pub async fn try_out<T: Send + 'static>(
         &self,
         turn: Turn,
@@ -131,7 +131,7 @@ impl Engines {
     ) -> Result<Result<T, Vec<BundleFinding>>, Problem> {
         let loaded = Arc::clone(&self.loaded);
         let judging = turn.work(move || {
-            // This also applies to a loaded bundle: a refusal must not depend on what is in memory.
+            // Check cached bundles too, because a rejection must not depend on the cache's contents.
             let too_much = bounds::findings(&bundle);
             if !too_much.is_empty() {
                 return Err(too_much);
@@ -149,9 +149,9 @@ fn engine(loaded: &Mutex<Loaded>, bundle: Bundle) -> Option<Arc<Engine>> {
         Bundle::Recorded { hash, json } => (hash, json?),
     };
     let bundle = serde_json::from_str(&json)
-        .inspect_err(|error| tracing::error!(%error, "a recorded bundle cannot be read"))
+        .inspect_err(|error| tracing::error!(%error, "failed to parse a recorded bundle"))
         .ok()?;
-    // A bundle that no longer loads is explained without its texts.
+    // If the bundle fails to load, the verdict is explained without the policy source.
     load(loaded, hash, &bundle).ok()
 }
 
@@ -160,7 +160,7 @@ fn load(
     hash: Digest,
     bundle: &bundle::Bundle,
 ) -> Result<Arc<Engine>, Vec<BundleFinding>> {
-    // Another question may have loaded it meanwhile.
+    // Another request may have loaded it in the meantime.
     if let Some(engine) = lock(loaded).used(&hash) {
         return Ok(engine);
     }
@@ -172,7 +172,7 @@ fn load(
 }
 
 fn lock(loaded: &Mutex<Loaded>) -> MutexGuard<'_, Loaded> {
-    // A panic cannot leave the kept bundles half-changed, because nothing under this lock panics.
+    // The cache cannot be left in an inconsistent state, because nothing panics while holding this lock.
     loaded.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -184,7 +184,7 @@ impl Loaded {
         Some(Arc::clone(&kept.engine))
     }
 
-    /// Keeps a bundle, and drops the least recently used ones.
+    /// Caches a bundle and evicts the least recently used ones.
     fn keep(&mut self, hash: Digest, engine: Arc<Engine>, bytes: usize) {
         self.uses += 1;
         let used = self.uses;

@@ -1,7 +1,7 @@
-//! How past steps would stand in the limits of a bundle that decides nothing yet.
+//! Computes the budget usage that past steps would have under a simulated bundle.
 //!
-//! The limits of a month depend on all steps of that month. They are gone through once, and the answer is kept
-//! for the next pages of the same trial.
+//! A monthly budget depends on all steps of that month. The steps are processed once, and the result is cached for
+//! later pages of the same simulation.
 
 use std::{
     collections::BTreeSet,
@@ -32,16 +32,16 @@ use crate::{
     },
 };
 
-/// The most executions whose steps are gone through. Their facts take some kilobytes each.
+/// The maximum number of executions to process. The facts of each take a few kilobytes.
 const EXECUTIONS_MAX: usize = 20_000;
 
-/// The number of executions that are read at once.
+/// The number of executions to read at a time.
 const PAGE: u32 = 500;
 
-/// The time that an execution may wait before its step begins, and still count in the next window.
+/// How long before a budget window an execution may have been created for its steps to still count in that window.
 const WAITED_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// The answer of the last trial that had limits.
+/// The cached result of the last simulation that had budgets.
 #[derive(Default)]
 pub struct Kept(Mutex<Option<Walked>>);
 
@@ -53,12 +53,12 @@ struct Walked {
     standings: Arc<Standings>,
 }
 
-/// What a trial knows of the limits of its bundle.
+/// The budget data available to a simulation.
 pub enum Limited {
-    /// The bundle has none.
+    /// The bundle has no budgets.
     Nothing,
     Known(Arc<Standings>),
-    /// These steps are to be gone through.
+    /// The steps that still need to be processed.
     Steps {
         workspace: WorkspaceId,
         span: (Timestamp, Timestamp),
@@ -68,7 +68,7 @@ pub enum Limited {
 }
 
 impl Limited {
-    /// Reads what is needed to tell how the steps of some executions stand.
+    /// Reads the data needed to compute budget usage for the steps of these executions.
     pub async fn of(
         api: &Api,
         hash: Digest,
@@ -129,7 +129,7 @@ impl Limited {
         })
     }
 
-    /// Goes through the steps that are not known yet. `None` if there are too many.
+    /// Returns the budget usage, computing it if it is not cached. Returns `None` if there are too many executions.
     pub fn standings(self, engine: &Engine, hash: Digest, kept: &Kept) -> Option<Arc<Standings>> {
         match self {
             Self::Nothing => Some(Arc::default()),
@@ -172,7 +172,7 @@ impl Kept {
     }
 }
 
-/// The steps of an execution, each with its last verdict.
+/// Returns the steps of an execution, each with its latest verdict.
 fn steps_of(execution: &OnRecord) -> Vec<PastStep> {
     let events: Vec<Recorded> = execution.events.iter().flat_map(Raw::decode).collect();
     let Some(verified) = last_verdict(&events) else {
