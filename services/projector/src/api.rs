@@ -75,7 +75,7 @@ pub struct Api {
 pub const TURNS: Limits = Limits {
     of_all: 16,
     of_one: 2,
-    what: "queries answered",
+    what: "queries",
 };
 
 type Input = Map<String, Value>;
