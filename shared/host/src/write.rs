@@ -1,4 +1,4 @@
-//! Appending the events of one decision.
+//! Appends the events of one decision.
 
 use contracts::{
     envelope::Envelope,
@@ -20,18 +20,18 @@ use crate::{aggregate::Aggregate, failpoint, freshness::AsOf, process::Host};
 
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
-    /// Another process wrote first, or the fold is so old that a conflict could go unnoticed. Load,
-    /// fold and decide again.
-    #[error("another event is stored as version {version}")]
+    /// Another process wrote first, or the folded state is so stale that a conflict could go undetected. The caller
+    /// must reload the state and decide again.
+    #[error("another event is already stored as version {version}")]
     Conflict { version: u64 },
     #[error(transparent)]
     Encode(#[from] CodecError),
-    #[error("cannot append")]
+    #[error("failed to append the event")]
     Append(#[source] AppendError),
 }
 
-/// The cause of the events that follow `state`. The trace is the aggregate's own, or else that of
-/// the request: its `traceparent` and `tracestate`.
+/// Returns the cause for the events that follow `state`. It uses the aggregate's own trace, or otherwise the
+/// request's `traceparent` and `tracestate`.
 pub fn cause<A: Aggregate>(
     state: &A,
     id: Option<EventId>,
@@ -55,7 +55,7 @@ pub struct Writer<'a> {
     pub cause: &'a Cause,
     /// The parent of the events' spans.
     pub parent: Parent,
-    /// The time of the decision. The clock is read once for each decision.
+    /// The time of the decision. The clock is read once per decision.
     pub now: Timestamp,
 }
 
@@ -68,13 +68,13 @@ pub struct Sealed {
 }
 
 impl Sealed {
-    /// The size of the payload.
+    /// Returns the size of the payload.
     pub fn bytes(&self) -> usize {
         self.envelope.payload.len()
     }
 }
 
-/// The stored events of a decision, and the error that stopped the others.
+/// The events of a decision that were stored, and the error that prevented storing the rest.
 pub struct Written {
     pub stored: Vec<Recorded>,
     pub failed: Option<WriteError>,
@@ -119,8 +119,8 @@ impl Writer<'_> {
         })
     }
 
-    /// Stores the events of one decision, each sealed on its predecessor. After `until` no append
-    /// is begun, except that of the first event.
+    /// Stores the events of one decision, each chained to its predecessor. No append starts after `until`, except
+    /// for the first event.
     pub(crate) async fn append_all(
         &self,
         events: Vec<Sealed>,
@@ -161,7 +161,8 @@ impl Writer<'_> {
 
     fn begin(&self, version: u64, as_of: AsOf) -> Result<Instant, WriteError> {
         failpoint::reach("before-append");
-        // INVARIANT: no version is appended that may have been purged, because its guard would pass again.
+        // INVARIANT: never append a version that may have been purged, because its optimistic concurrency check
+        // would pass again.
         if self.host.is_fresh(as_of) {
             Ok(Instant::now())
         } else {

@@ -1,9 +1,9 @@
-//! Logging to standard error: one line for each decision at `debug`, and everything that an
-//! operator has to know at `info` and above.
+//! Logging to standard error. Each decision is logged at `debug`, and everything that an operator needs to know at
+//! `info` or above.
 //!
-//! Lines about an execution have its id as `execution` and the id of its trace as `trace`. This is
-//! so in every service, so an execution can be found in all logs at once. In JSON both are members
-//! of the line itself. The ids are present at every log level, because warnings need them most.
+//! In every service, lines about an execution include its ID as `execution` and its trace ID as `trace`, so one
+//! search finds an execution in all logs. In JSON, both are top-level fields. The IDs are present at every log
+//! level, because warnings need them most.
 //!
 //! * [`json`]: one object per line
 
@@ -42,7 +42,7 @@ pub enum LogFormat {
     Json,
 }
 
-/// Starts logging. An unreadable filter is replaced by `info`, with a warning.
+/// Initializes logging. An invalid filter is replaced with `info`, and a warning is logged.
 pub fn start(filter: &str, format: LogFormat) {
     let parsed = EnvFilter::try_new(filter);
     let unreadable = parsed.is_err();
@@ -50,11 +50,10 @@ pub fn start(filter: &str, format: LogFormat) {
     let builder = fmt()
         .with_env_filter(filter)
         .with_writer(stderr)
-        // Internal errors would be written to standard error as well. If that is a file on a full
-        // disk, the write panics.
+        // Internal errors would also be written to standard error, which panics if it is a file on a full disk.
         .log_internal_errors(false)
         .with_ansi(stderr().is_terminal());
-    // A second start in the same process has no effect.
+    // Initializing a second time in the same process has no effect.
     let _ = match format {
         LogFormat::Text => builder.try_init(),
         LogFormat::Json => builder
@@ -63,11 +62,11 @@ pub fn start(filter: &str, format: LogFormat) {
             .try_init(),
     };
     if unreadable {
-        tracing::warn!("the log filter cannot be read; using `info`");
+        tracing::warn!("invalid log filter: using `info`");
     }
 }
 
-/// The logging span for handling a message. Lines within it name the message's aggregate.
+/// Returns the logging span for handling a message. Lines within it include the message's aggregate.
 pub fn woken(message: &Message) -> Span {
     match message {
         Message::Event { recorded, .. } => {
@@ -79,11 +78,11 @@ pub fn woken(message: &Message) -> Span {
     }
 }
 
-/// A logging span whose lines name an aggregate, and its trace if there is one.
+/// Returns a logging span whose lines include an aggregate and its trace, if any.
 pub fn about(aggregate: &AggregateId, traceparent: Option<&str>) -> Span {
     let trace = traceparent.and_then(trace_id);
     match aggregate.kind() {
-        // An incident about an execution has the execution's id.
+        // An incident about an execution has the execution's ID.
         AggregateKind::Execution | AggregateKind::Incident => {
             error_span!("on", execution = aggregate.id(), trace)
         }
@@ -95,17 +94,17 @@ pub fn about(aggregate: &AggregateId, traceparent: Option<&str>) -> Span {
     }
 }
 
-/// A logging span for carrying out an operation.
+/// Returns the logging span for handling an operation.
 pub fn asked(operation: &'static str) -> Span {
     error_span!("asked", operation, execution = Empty, trace = Empty)
 }
 
-/// Adds an execution to the current logging span, for the lines that follow.
+/// Adds an execution ID to the current logging span, for all subsequent lines.
 pub fn is_about(execution: &str) {
     Span::current().record("execution", execution);
 }
 
-/// Adds a trace to the current logging span, for the lines that follow. It can be set only once per span.
+/// Adds a trace ID to the current logging span, for all subsequent lines. It can be set only once per span.
 pub fn belongs_to(traceparent: Option<&str>) {
     if let Some(trace) = traceparent.and_then(trace_id) {
         Span::current().record("trace", trace);
@@ -119,8 +118,8 @@ pub struct Process {
     pub incarnation: Incarnation,
 }
 
-/// Starts the exporter of spans, if a collector is configured. Errors are logged, and the service
-/// runs without it.
+/// Starts the span exporter if a collector is configured. On error, logs it and lets the service run without
+/// tracing.
 pub fn tracer(process: &Process, traces: &Traces, metrics: &Arc<Metrics>) -> Option<Tracer> {
     for ignored in &traces.ignored {
         tracing::warn!("{ignored}");
@@ -129,13 +128,13 @@ pub fn tracer(process: &Process, traces: &Traces, metrics: &Arc<Metrics>) -> Opt
     match export::start(to, &resource(process, to), metrics) {
         Ok(started) => Some(started),
         Err(error) => {
-            tracing::error!("spans go nowhere: {}", chain(&error));
+            tracing::error!("span export is disabled: {}", chain(&error));
             None
         }
     }
 }
 
-/// Describes the process to the collector. Attributes set by the operator replace the default ones.
+/// Describes the process to the collector. Attributes set by the operator override the defaults.
 fn resource(process: &Process, to: &Collector) -> Resource {
     let own = [
         KeyValue::new("service.name", format!("control-plane-{}", process.service)),

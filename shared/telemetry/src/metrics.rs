@@ -1,17 +1,16 @@
 //! Metrics of a process, in the `OpenMetrics` text format.
 //!
-//! Nothing here is global: a [`Metrics`] is created with its [`Host`](host::process::Host) and passed on.
-//! The values of labels come from closed sets, as a `&'static str` or the id of a stream, so nothing that
-//! a caller sends can become a series. The ids of executions and people are in traces and logs instead.
+//! There is no global state: a [`Metrics`] is created with its [`Host`](host::process::Host) and passed explicitly.
+//! Label values come from closed sets, as a `&'static str` or a stream ID, so caller input can never create a
+//! series. Execution and user IDs appear in traces and logs instead.
 //!
-//! * [`described`]: names and meanings, and the committed table of all metrics
-//! * [`log`], [`decisions`], [`consumption`]: the use of the log, in every service
-//! * [`requests`]: operations, over HTTP and NATS
-//! * [`driving`], [`reading`], [`archiving`], [`notices`]: further metrics of the executor, the projector
-//!   and the notifier
-//! * [`spans`]: exported and lost spans
+//! * [`described`]: metric names and descriptions, and the committed table of all metrics
+//! * [`log`], [`decisions`], [`consumption`]: event log usage, in every service
+//! * [`requests`]: operations over HTTP and NATS
+//! * [`driving`], [`reading`], [`archiving`], [`notices`]: metrics specific to the executor, projector and notifier
+//! * [`spans`]: exported and dropped spans
 //!
-//! Deliberately absent: values that the machine knows better, such as memory and CPU time of a process.
+//! Values that the operating system already reports, such as process memory and CPU time, are omitted.
 
 pub mod archiving;
 pub mod consumption;
@@ -50,7 +49,7 @@ use self::{
     spans::Spans,
 };
 
-/// The metrics of one process. Those that do not concern its service are not published.
+/// The metrics of one process. Only those that apply to its service are published.
 pub struct Metrics {
     pub log: Log,
     pub decisions: Decisions,
@@ -66,7 +65,7 @@ pub struct Metrics {
     descriptions: Vec<Description>,
 }
 
-/// Values that are updated when the metrics are read.
+/// Values that are updated when the metrics are scraped.
 #[derive(Default)]
 struct Process {
     ready: Gauge,
@@ -80,12 +79,12 @@ impl Metrics {
         Self::of(&[service], Some(service), started)
     }
 
-    /// The descriptions of the metrics of all services, each once. Nothing is counted.
+    /// Returns the deduplicated descriptions of all services' metrics, without recording anything.
     pub fn of_all() -> Vec<Description> {
         Self::of(&Service::ALL, None, Timestamp::from_millis(0)).descriptions
     }
 
-    /// Creates the metrics of `services`. `one` is the service whose name becomes a label of every series.
+    /// Creates the metrics of `services`. `one` is the service whose name is added as a label to every series.
     fn of(services: &[Service], one: Option<Service>, started: Timestamp) -> Self {
         let mut described = Described::new(one);
         let has = |wanted: &[Service]| services.iter().any(|service| wanted.contains(service));
@@ -152,7 +151,7 @@ impl Metrics {
         self.driving.stored(event);
     }
 
-    /// The current metrics, as the text for `GET /metrics`.
+    /// Returns the current metrics as the response body for `GET /metrics`.
     pub fn text(&self, is_ready: bool, journal: &dyn Journal) -> String {
         self.process.look(is_ready, journal);
         self.consumption.look();
@@ -175,27 +174,27 @@ impl Process {
         described.info(
             "build",
             &["version"],
-            "Always 1; the version of the binary that runs",
+            "Always 1, labeled with the version of the running binary",
             build,
         );
         described.usual(
             "process_start_time_seconds",
-            "When the process began, in seconds since the Unix epoch",
+            "Start time of the process, in seconds since the Unix epoch",
             self.started.clone(),
         );
         described.plain(
             "ready",
-            "1 where the process can do its work, as `/readyz` says; the reasons are there",
+            "1 if the process is ready, as reported by `/readyz`, which also lists the reasons when it is not",
             &self.ready,
         );
         described.plain(
             "broker_connected",
-            "1 where the broker can be reached, as far as is known",
+            "1 if the broker was reachable when last checked",
             &self.connected,
         );
         described.plain(
             "broker_reconnections",
-            "How often the connection to the broker was lost and is back",
+            "Number of reconnections to the broker after a lost connection",
             &self.reconnections,
         );
     }
@@ -211,7 +210,7 @@ impl Process {
 
 #[expect(
     clippy::cast_precision_loss,
-    reason = "milliseconds of this age are exact in a float"
+    reason = "current timestamps in milliseconds are exact in a float"
 )]
 fn seconds(at: Timestamp) -> f64 {
     at.as_millis() as f64 / 1000.0

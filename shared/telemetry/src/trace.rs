@@ -1,26 +1,26 @@
-//! The trace of an execution: the caller's, or else one derived from the execution's id.
+//! The trace of an execution: the caller's trace, or one derived from the execution ID.
 //!
-//! Each event of the log is one span. The span's id is the first 8 bytes of the event's id, and
-//! stands in the event's header `traceparent` even if no spans are exported. A trace in a collector
-//! can therefore be compared with the log, and lost spans can be recognised.
+//! Each event in the log is one span. The span ID is the first 8 bytes of the event ID, and is stored in the
+//! event's `traceparent` header even if no spans are exported. A trace in a collector can therefore be compared
+//! with the log to detect missing spans.
 //!
-//! * An event's span begins at the time of the event before it and ends at its own. It shows how
-//!   long that state lasted, such as a worker's work or a person's hesitation.
-//! * Its parent is the event that `ce-causationid` names. Events caused by a timer, a request or another
-//!   aggregate are children of the execution's first event. The end of a call is a child of that call.
-//! * The call of a skill is a client span below its `step.started`. The worker receives the span's id.
-//! * A request is a server span below its caller's. A request without a caller's trace has a span
-//!   only if it begins an execution, and is then the root of that trace.
+//! * An event's span starts at the time of the previous event and ends at its own. It shows how long that state
+//!   lasted, such as a worker's processing time or the wait for an approver.
+//! * Its parent is the event that `ce-causationid` references. Events caused by a timer, a request or another
+//!   aggregate are children of the execution's first event. The event that ends a call is a child of that call.
+//! * A skill call is a client span under its `step.started`. The worker receives the span ID.
+//! * A request is a server span under its caller's span. A request without a caller's trace has a span only if it
+//!   creates an execution, and is then the root of that trace.
 //!
-//! A trace that the caller does not want sampled is not exported, unless `OTEL_TRACES_SAMPLER` says
-//! otherwise. Deliberately absent: spans for anything without a trace. These are skills and
-//! policies that were sent without one, incidents, and reads without one.
+//! A trace that the caller marks as not sampled is not exported, unless `OTEL_TRACES_SAMPLER` overrides that. Work
+//! without a trace has no spans. This applies to incidents, and to skills, policies and reads that were sent
+//! without a trace.
 //!
-//! * [`span`]: spans and their ids
+//! * [`span`]: spans and their IDs
 //! * [`told`]: the span of an event
-//! * [`settings`]: the destination of spans
-//! * [`export`]: the export to a collector, by the OpenTelemetry SDK
-//! * `collector`, `lost`: the collector's answers, and the report of lost spans
+//! * [`settings`]: exporter configuration
+//! * [`export`]: exports spans to a collector with the OpenTelemetry SDK
+//! * `collector`, `lost`: collector responses and reporting of dropped spans
 
 mod collector;
 pub mod export;
@@ -29,7 +29,7 @@ pub mod settings;
 pub mod span;
 pub mod told;
 
-/// Types of the `opentelemetry` crate that services need for spans of their own.
+/// Types from the `opentelemetry` crate that services need to create their own spans.
 pub use opentelemetry::{
     KeyValue,
     trace::{SpanContext, SpanId, SpanKind},
@@ -38,8 +38,8 @@ pub use opentelemetry::{
 use contracts::{canonical::Digest, ids::ExecutionId};
 use opentelemetry::trace::TraceState;
 
-/// A W3C `traceparent` that can be stored: the caller's if it is well-formed, or else one derived
-/// from the execution.
+/// Returns a W3C `traceparent` to store: the caller's if it is well-formed, and otherwise one derived from the
+/// execution.
 pub fn traceparent(received: Option<&str>, execution: ExecutionId) -> String {
     if let Some(value) = received.filter(|value| is_well_formed(value)) {
         return value.to_owned();
@@ -50,15 +50,15 @@ pub fn traceparent(received: Option<&str>, execution: ExecutionId) -> String {
     format!("00-{trace}-{span}-01")
 }
 
-/// The trace id of a `traceparent`.
+/// Returns the trace ID of a `traceparent`.
 pub fn trace_id(traceparent: &str) -> Option<&str> {
     traceparent.split('-').nth(1)
 }
 
-/// A W3C `tracestate` that can be stored, joined from several headers.
+/// Joins several headers into one W3C `tracestate` to store.
 ///
-/// If it is longer than the length that every system must pass on, the last members are cut off.
-/// Returns `None` if it cannot be read.
+/// If it exceeds the length that every system must propagate, the last entries are dropped. Returns `None` if it is
+/// invalid.
 pub fn tracestate<'a>(values: impl IntoIterator<Item = &'a str>) -> Option<String> {
     const BYTES_MAX: usize = 512;
     let values: Vec<&str> = values.into_iter().collect();
@@ -72,8 +72,8 @@ pub fn tracestate<'a>(values: impl IntoIterator<Item = &'a str>) -> Option<Strin
     (is_sendable && !text.is_empty()).then_some(text)
 }
 
-/// Returns `true` if the text is a version 00 `traceparent` of W3C Trace Context:
-/// `00-<32 hex>-<16 hex>-<2 hex>`, with ids that are not all zero.
+/// Returns `true` if the string is a version 00 W3C Trace Context `traceparent`: `00-<32 hex>-<16 hex>-<2 hex>`,
+/// with IDs that are not all zero.
 pub fn is_well_formed(value: &str) -> bool {
     let parts: Vec<&str> = value.split('-').collect();
     let hex = |text: &str, length: usize| {

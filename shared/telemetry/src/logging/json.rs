@@ -1,5 +1,5 @@
-//! Log lines as flat JSON objects. The fields of spans stand beside those of the line, so that a
-//! log store needs no path to find them.
+//! Formats log lines as flat JSON objects. Span fields appear at the top level with the line's own fields, so that
+//! a log store can query them without a path.
 
 use std::fmt;
 
@@ -35,7 +35,7 @@ where
             let Some(fields) = extensions.get::<FormattedFields<JsonFields>>() else {
                 continue;
             };
-            // Spans come from the innermost outward, so the innermost value of a field wins.
+            // Spans are visited from the innermost outward, so the innermost value of a field wins.
             if let Ok(Value::Object(fields)) = serde_json::from_str(&fields.fields) {
                 for (name, value) in fields {
                     line.0.entry(name).or_insert(value);

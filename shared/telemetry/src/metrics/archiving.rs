@@ -11,12 +11,11 @@ use super::described::{Described, Stream, labels};
 
 labels!(OfArchived { stream: Stream });
 labels!(
-    /// The servers of the broker. The operator chooses their names. A server that is gone for good
-    /// is forgotten.
+    /// The broker's servers, which the operator names. A permanently removed server is dropped.
     OfServer { server: String }
 );
 
-/// The progress of archiving in each stream, and the fill level of the broker.
+/// The archiving progress of each stream, and the broker's storage usage.
 #[derive(Debug, Default)]
 pub struct Archiving {
     live: Family<OfArchived, Gauge>,
@@ -28,7 +27,7 @@ pub struct Archiving {
     server_stores: Family<OfServer, Gauge>,
     server_bytes: Family<OfServer, Gauge>,
     server_bytes_max: Family<OfServer, Gauge>,
-    /// Notified when a caller reads the metrics, to request new values for the broker's store.
+    /// Notified when the metrics are scraped, to trigger a refresh of the broker's storage usage.
     pub store_asked: Notify,
 }
 
@@ -36,49 +35,49 @@ impl Archiving {
     pub(super) fn describe(&self, described: &mut Described) {
         described.family(
             "log_live_events",
-            "Events of a stream that are not purged, as the archiver last saw it",
+            "Number of unpurged events in a stream, as last observed by the archiver",
             &self.live,
         );
         described.family(
             "archive_sealed_windows",
-            "Windows of a stream that are sealed in the archive",
+            "Number of a stream's windows that are sealed in the archive",
             &self.sealed,
         );
         described.family(
             "log_purged_sequence",
-            "The last sequence of a stream that is purged, and is in the archive alone",
+            "Last sequence number of a stream that has been purged and exists only in the archive",
             &self.purged,
         );
         described.plain(
             "archive_failing",
-            "1 where the last try to archive a stream failed; why is in the log of the process. Nothing \
-             is purged meanwhile",
+            "1 if the last attempt to archive a stream failed; see the process log for the reason. Nothing \
+             is purged until archiving succeeds",
             &self.failing,
         );
         described.plain(
             "broker_store_bytes",
-            "What the broker stores of all streams of the account, and of each replica",
+            "Bytes that the broker stores for all streams of the account, including all replicas",
             &self.store,
         );
         described.plain(
             "broker_store_max_bytes",
-            "How much it may store of them; 0 where the account has no limit of its own",
+            "Storage limit of the account in bytes, or 0 if the account has no limit of its own",
             &self.store_max,
         );
         described.family(
             "broker_server_stores",
-            "1 where a server of the broker stores; 0 where its disk is full, `JetStream` is off, or the \
-             others do not reach it",
+            "1 if a broker server can store data; 0 if its disk is full, `JetStream` is disabled, or the \
+             other servers cannot reach it",
             &self.server_stores,
         );
         described.family(
             "broker_server_bytes",
-            "What a server of the broker stores, of all accounts",
+            "Bytes that a broker server stores across all accounts",
             &self.server_bytes,
         );
         described.family(
             "broker_server_max_bytes",
-            "How much a server of the broker may store",
+            "Storage limit of a broker server in bytes",
             &self.server_bytes_max,
         );
     }
@@ -106,7 +105,7 @@ impl Archiving {
         self.store_max.set(number(max.unwrap_or(0)));
     }
 
-    /// Replaces the values for all servers of the broker, by their names.
+    /// Replaces the values for all broker servers, keyed by name.
     pub fn servers(&self, servers: BTreeMap<String, Server>) {
         let number = |bytes| i64::try_from(bytes).unwrap_or(i64::MAX);
         for family in [

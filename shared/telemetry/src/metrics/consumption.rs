@@ -1,8 +1,7 @@
-//! Metrics of durable consumers: deliveries, backlogs and faults.
+//! Metrics of durable consumers: deliveries, backlogs and errors.
 //!
-//! Each delivery states how many messages are still pending, and that is the source of the backlog.
-//! While a full process receives nothing, the backlog thus keeps its last value. The number of
-//! messages held by this process is always current.
+//! The backlog comes from the pending count in each delivery, so it keeps its last value while a saturated process
+//! receives nothing. The number of messages held by this process is always current.
 
 use std::{
     collections::BTreeMap,
@@ -41,35 +40,35 @@ impl Consumption {
     pub(super) fn describe(&self, described: &mut Described) {
         described.family(
             "deliveries",
-            "Messages that the broker gave to this process",
+            "Messages that the broker delivered to this process",
             &self.deliveries,
         );
         described.family(
             "redeliveries",
-            "Those among them that this or another process was given before",
+            "Deliveries of messages that were previously delivered to this or another process",
             &self.redeliveries,
         );
         described.family(
             "consumer_pending",
-            "Messages that the consumer had yet to be given when this process was last given one, \
-             all processes together",
+            "Messages not yet delivered to the consumer across all processes, as of the last delivery to \
+             this process",
             &self.pending,
         );
         described.family(
             "consumer_unanswered",
-            "Messages that this process was given and has neither acknowledged nor given back",
+            "Messages delivered to this process that it has not yet acknowledged or returned",
             &self.unanswered,
         );
         described.family(
             "troubles",
-            "Messages that were not done with: `transient` (comes again), `newer` (needs an \
-             upgrade), `stuck` (an operator has to act), `poison` (an incident), `fatal` (the \
-             process ends)",
+            "Messages that could not be processed: `transient` (will be redelivered), `newer` (requires an \
+             upgrade), `stuck` (requires operator action), `poison` (raises an incident), `fatal` (the \
+             process exits)",
             &self.troubles,
         );
     }
 
-    /// Starts the metrics of a consumer of this process.
+    /// Registers the metrics for one of this process's consumers.
     pub fn consumer(&self, purpose: Purpose, unanswered: Unanswered) -> Consumer {
         let consumer = purpose.as_str();
         let label = OfConsumer { consumer };
@@ -80,7 +79,7 @@ impl Consumption {
             gauge: self.unanswered.get_or_create_owned(&label),
             now: unanswered,
         };
-        // A consumer that is started again replaces its predecessor.
+        // A restarted consumer replaces its predecessor.
         self.held().insert(consumer, held);
         Consumer {
             name: consumer,
@@ -90,8 +89,7 @@ impl Consumption {
         }
     }
 
-    /// Counts a message that could not be finished. `trouble` is one of the kinds in the metric's
-    /// description.
+    /// Counts a message that could not be processed. `trouble` is one of the kinds in the metric's description.
     pub fn trouble(&self, trouble: &'static str) {
         self.troubles.get_or_create(&OfTrouble { trouble }).inc();
     }
@@ -104,7 +102,7 @@ impl Consumption {
     }
 
     fn held(&self) -> MutexGuard<'_, BTreeMap<&'static str, Held>> {
-        // A panic cannot leave this map half-changed, so a poisoned lock is safe to use.
+        // A panic cannot leave this map partially updated, so a poisoned lock is safe to use.
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,4 +1,4 @@
-//! Metrics of decisions: their number, by input and outcome.
+//! Decision counts by input and outcome.
 
 use super::described::{Counts, Described, labels};
 
@@ -12,9 +12,9 @@ labels!(OfDecision {
 pub enum Outcome {
     /// Events were stored.
     Appended,
-    /// There was nothing to do, or it had been done before.
+    /// There was nothing to do, or it had already been done.
     Nothing,
-    /// The caller got a rejection.
+    /// The request was rejected.
     Rejected,
 }
 
@@ -26,8 +26,8 @@ impl Decisions {
     pub(super) fn describe(&self, described: &mut Described) {
         described.family(
             "decisions",
-            "Decisions by what asked for one (the event that woke, `timer`, or the command) and \
-             what it came to: `appended`, `nothing`, `rejected`",
+            "Decisions by input (the triggering event, `timer`, or the command) and outcome: `appended`, \
+             `nothing` or `rejected`",
             &self.0,
         );
     }

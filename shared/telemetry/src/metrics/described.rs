@@ -1,4 +1,4 @@
-//! Names and meanings of metrics, and the published table of all of them.
+//! Metric names and descriptions, and the published table of all metrics.
 
 use std::{borrow::Cow, fmt::Write as _};
 
@@ -19,13 +19,13 @@ use prometheus_client::{
     registry::{Metric, Registry, Unit},
 };
 
-/// The prefix of all names except the usual ones.
+/// The prefix of all metric names except the standard ones.
 const PREFIX: &str = "control_plane";
 
 /// The label that every series of a process has.
 const SERVICE: &str = "service";
 
-/// The description of one metric for its readers.
+/// The documentation of one metric.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
     /// The name to query. Histograms are listed without `_bucket`, `_sum` and `_count`.
@@ -37,12 +37,12 @@ pub struct Description {
     pub meaning: &'static str,
 }
 
-/// The names in a set of labels.
+/// The label names of a label set.
 pub trait Labels {
     const NAMES: &'static [&'static str];
 }
 
-/// Defines a set of labels. Their values must come from a closed set, and never from a caller.
+/// Defines a label set. Its values must come from a closed set, never from a caller.
 macro_rules! labels {
     ($(#[$doc:meta])* $name:ident { $($label:ident: $value:ty),+ }) => {
         $(#[$doc])*
@@ -60,7 +60,7 @@ macro_rules! labels {
 }
 pub(super) use labels;
 
-/// Registers metrics together with their descriptions, so that none lacks one.
+/// Registers metrics together with their descriptions, so that every metric is documented.
 pub(super) struct Described {
     registry: Registry,
     all: Vec<Description>,
@@ -136,7 +136,7 @@ impl Described {
         self.registry.register(named(name), meaning, info);
     }
 
-    /// Adds a metric whose name is the same in every program, without the prefix.
+    /// Adds a metric with a standard name, without the prefix.
     pub fn usual(&mut self, name: &str, meaning: &'static str, metric: impl Metric + TypedMetric) {
         self.note(name.to_owned(), MetricType::Gauge, &[], meaning);
         self.registry.register(name, meaning, metric);
@@ -178,17 +178,15 @@ pub type Sizes<L> = Family<L, Histogram, fn() -> Histogram>;
 /// Counters, by label.
 pub type Counts<L> = Family<L, Counter>;
 
-/// Writes the table of `schemas/metrics.md`.
+/// Renders the content of `schemas/metrics.md`.
 pub fn table(all: &[Description]) -> String {
     let mut text = String::from(
-        "# Metrics\n\n\
-         What every service says at `GET /metrics`, in the OpenMetrics text format. Each series has \
-         the label `service` too. No label holds an id, or anything that a caller sent; so it is \
-         served without a credential, as health is, beside the API. What faces the internet passes \
-         on `/v1` and nothing else.\n\n\
-         Written from the code: `UPDATE_EXPECT=1 cargo test --workspace --features failpoints \
-         --test telemetry`.\n\n\
-         | name | type | labels | meaning |\n| --- | --- | --- | --- |\n",
+        "# Metrics\n\nEvery service exposes metrics at `GET /metrics` in the OpenMetrics text format. Each \
+         series also has the label `service`. Labels never contain IDs or caller input, so the endpoint is \
+         served alongside the API without authentication, like the health endpoints. An internet-facing \
+         proxy should forward only `/v1`.\n\nThis file is generated from the code: `UPDATE_EXPECT=1 cargo \
+         test --workspace --features failpoints --test telemetry`.\n\n| name | type | labels | meaning |\n| \
+         --- | --- | --- | --- |\n",
     );
     for Description {
         name,
@@ -205,7 +203,7 @@ pub fn table(all: &[Description]) -> String {
     text
 }
 
-/// A stream of the broker, as a label.
+/// A broker stream, as a label value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Stream {
     Log(StreamId),
@@ -214,7 +212,7 @@ pub enum Stream {
 }
 
 impl Stream {
-    /// The stream that a message comes from.
+    /// Returns the stream that a message came from.
     pub fn of(message: &Message) -> Self {
         match message {
             Message::Event { position, .. } => Self::Log(position.stream),

@@ -17,13 +17,12 @@ labels!(
 );
 labels!(OfCode { code: &'static str });
 
-/// Buckets from a worker next to the broker up to the longest time-outs of steps.
+/// Buckets that range from a worker colocated with the broker to the longest step timeouts.
 const CALL_SECONDS: [f64; 14] = [
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 15.0, 60.0, 300.0,
 ];
 
-/// The codes of failed runs. Each series exists from the start with value zero, so that the first
-/// failure shows as an increase.
+/// The failure codes of runs. Each series is initialized to zero, so that the first failure appears as an increase.
 const FAILURES: [FailureCode; 8] = [
     FailureCode::Cancelled,
     FailureCode::ApprovalRejected,
@@ -35,13 +34,13 @@ const FAILURES: [FailureCode; 8] = [
     FailureCode::HistoryFull,
 ];
 
-/// The outcome of a call of a skill.
+/// The outcome of a skill call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Brought {
     Completed,
     /// The worker will report the completion later.
     Accepted,
-    /// The effect has certainly not happened.
+    /// The effect definitely did not happen.
     NotDone,
     /// The effect may have happened.
     Unknown,
@@ -80,33 +79,33 @@ impl Driving {
     pub(super) fn describe(&self, described: &mut Described) {
         described.plain(
             "drivers",
-            "Executions that this process drives now",
+            "Executions that this process is currently driving",
             &self.drivers,
         );
         described.plain(
             "calls_in_flight",
-            "Steps whose skill was called and has not answered",
+            "Skill calls that are awaiting a reply",
             &self.in_flight,
         );
         described.times(
             "call",
-            "How long the call of a skill took: `completed`, `accepted` (to be completed later), \
-             `not_done` (certainly no effect), `unknown` (perhaps an effect)",
+            "Duration of skill calls by outcome: `completed`, `accepted` (will complete later), `not_done` \
+             (definitely no effect), `unknown` (the effect may have happened)",
             &self.calls,
         );
         described.family(
             "executions_failed",
-            "Runs and executions that ended in failure, by why",
+            "Failed runs and executions, by error code",
             &self.failures,
         );
         described.plain(
             "takeovers",
-            "Attempts that were taken over from a process that died or stood still",
+            "Attempts taken over from a process that crashed or stalled",
             &self.takeovers,
         );
         described.plain(
             "calls_without_worker",
-            "Calls that no worker was there to take; their steps wait and call again",
+            "Calls for which no worker was available; their steps wait and retry",
             &self.unserved,
         );
     }
@@ -119,7 +118,7 @@ impl Driving {
         }
         if let Event::StepFailed(failed) = event
             && failed.unsent
-            // A rate limit is no outage.
+            // A rate limit is not an outage.
             && failed.unavailable.is_none_or(|it| it.retry_after_ms.is_none())
         {
             self.unserved.inc();
@@ -130,12 +129,12 @@ impl Driving {
         }
     }
 
-    /// Counts an execution as driven until the result is dropped.
+    /// Counts an execution as being driven until the returned guard is dropped.
     pub fn drives(&self) -> InFlight {
         InFlight::of(&self.drivers)
     }
 
-    /// Counts a call of a skill as running until the result is dropped.
+    /// Counts a skill call as in flight until the returned guard is dropped.
     pub fn calls(&self) -> InFlight {
         InFlight::of(&self.in_flight)
     }

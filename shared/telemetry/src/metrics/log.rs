@@ -1,4 +1,4 @@
-//! Metrics of writes to the log.
+//! Metrics of writes to the event log.
 
 use std::collections::BTreeMap;
 
@@ -16,16 +16,15 @@ labels!(
 labels!(OfEvent { event: &'static str });
 labels!(OfCode { code: &'static str });
 
-/// Buckets from the fastest append of an idle broker up to one that times out.
+/// Buckets that range from the fastest append on an idle broker to one that times out.
 const APPEND_SECONDS: [f64; 14] = [
     0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
 ];
 
-/// Buckets from the smallest group to the largest.
+/// Buckets that range from the smallest group to the largest.
 const GROUP_EVENTS: [f64; 7] = [8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
 
-/// The codes of incidents. Each series exists from the start with value zero, so that the first
-/// incident shows as an increase.
+/// The incident codes. Each series is initialized to zero, so that the first incident appears as an increase.
 const INCIDENTS: [&str; 4] = [
     "AGGREGATE_CORRUPT",
     "EVENT_NOT_STORABLE",
@@ -33,14 +32,14 @@ const INCIDENTS: [&str; 4] = [
     "POISON_MESSAGE",
 ];
 
-/// Metrics of appends, and of the stored events.
+/// Metrics of appends and stored events.
 #[derive(Debug)]
 pub struct Log {
     appends: Times<OfOutcome>,
     groups: Sizes<OfOutcome>,
     events: Counts<OfEvent>,
     incidents: Counts<OfCode>,
-    /// Metrics that every event needs, kept here to save the look-up by label.
+    /// Metrics that every event updates, cached to avoid a lookup by label.
     quick: Quick,
 }
 
@@ -51,8 +50,7 @@ struct Quick {
 }
 
 impl Log {
-    /// Creates the metrics. Every event that `services` may write has a series from the start, with
-    /// value zero.
+    /// Creates the metrics. The series for every event that `services` may write is initialized to zero.
     pub(super) fn new(services: &[Service]) -> Self {
         let appends =
             Times::new_with_constructor((|| Histogram::new(APPEND_SECONDS)) as fn() -> Histogram);
@@ -91,22 +89,22 @@ impl Log {
     pub(super) fn describe(&self, described: &mut Described) {
         described.times(
             "append",
-            "How long it took to store an event, or to hear why not: `stored`, `conflict` (another \
-             one stands there: decided again), `refused` (an operator has to act), `unknown` (no \
-             usable answer in time)",
+            "Duration of event appends by outcome: `stored`, `conflict` (another event has that version, so \
+             the decision is repeated), `refused` (requires operator action), `unknown` (no usable response \
+             in time)",
             &self.appends,
         );
         described.family(
             "append_group_events",
-            "How many events were appended in one group, where every append is fsynced, and what \
-             became of the group: `stored`, `refused` (one of its events conflicts, or the broker has \
-             no room for another group) or `unknown`; in the last two each was sent by itself",
+            "Number of events per group commit, used when every append is fsynced, by outcome: `stored`, \
+             `refused` (an event conflicts, or the broker has no capacity for another group) or `unknown`. \
+             In the last two cases, the events are resent individually",
             &self.groups,
         );
-        described.family("events", "Events that were stored", &self.events);
+        described.family("events", "Events stored in the log", &self.events);
         described.family(
             "incidents_raised",
-            "Incidents that were stored: an operator has to look",
+            "Incidents raised, which require an operator's attention",
             &self.incidents,
         );
     }

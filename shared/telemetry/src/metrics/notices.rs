@@ -3,19 +3,19 @@
 use super::described::{Counts, Described, labels};
 
 labels!(
-    /// The operator chooses the names of destinations.
+    /// The operator defines the destination names.
     OfNotice { destination: String, outcome: &'static str }
 );
 
-/// What became of a message, or of one try to send it.
+/// The outcome of a message or of one delivery attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate {
     Sent,
-    /// The message is tried again.
+    /// Delivery failed and will be retried.
     Failed,
-    /// The message had become untrue, or was not wanted any more, and was not sent.
+    /// The message was not sent, because it was outdated or no longer wanted.
     Outdated,
-    /// The message was tried for a day.
+    /// The message was dropped after a day of retries.
     GivenUp,
 }
 
@@ -28,8 +28,8 @@ impl Notices {
     pub(super) fn describe(&self, described: &mut Described) {
         described.family(
             "notices",
-            "Messages to a destination: `sent`; `failed`, to be tried again; `outdated` before they were \
-             sent; `given_up` after a day",
+            "Notifications by destination and outcome: `sent`, `failed` (will be retried), `outdated` \
+             (obsolete before delivery), `given_up` (dropped after a day)",
             &self.ended,
         );
     }

@@ -13,12 +13,12 @@ use super::{
 labels!(OfPosition { stream: Stream });
 labels!(OfReason { reason: &'static str });
 
-/// Buckets from a usual batch up to a read model that is being rebuilt.
+/// Buckets that range from a typical batch to a read model rebuild.
 const DELAY_SECONDS: [f64; 12] = [
     0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 30.0, 300.0, 3600.0,
 ];
 
-/// The number of waiting executions for each reason to wait.
+/// The number of waiting executions for each wait reason.
 pub type Waiting = [(WaitingFor, i64); WaitingFor::ALL.len()];
 
 #[derive(Debug)]
@@ -46,35 +46,35 @@ impl Reading {
     pub(super) fn describe(&self, described: &mut Described) {
         described.family(
             "projection_position",
-            "The last sequence of each stream that the read model has",
+            "Last sequence number of each stream applied to the read model",
             &self.position,
         );
         described.plain(
             "projected_events",
-            "Events that were stored in the read model",
+            "Events applied to the read model",
             &self.events,
         );
         described.time(
             "projection_delay",
-            "From when the broker stored an event until the read model had it, of the oldest of \
-             each batch; by the broker's clock and this process's",
+            "Time from when the broker stored the oldest event of a batch until the batch was applied to \
+             the read model, measured across the broker's clock and this process's clock",
             &self.delay,
         );
         described.family(
             "executions_waiting",
-            "Executions by what they wait for: a `draft`, a `start` by hand, an `approval`, to \
-             `resume`, the `retry` of a step, its `completion` from outside, that `time` passes, or that a `hold` is lifted; \
-             counted a few seconds after something changed",
+            "Waiting executions by reason: a `draft`, a manual `start`, an `approval`, a `resume`, a step's \
+             `retry`, a step's external `completion`, a point in `time`, or the lifting of a `hold`. Updated \
+             a few seconds after a change",
             &self.waiting,
         );
         described.plain(
             "feed_readers",
-            "Live feeds that are being read",
+            "Live feeds that are currently open",
             &self.readers,
         );
     }
 
-    /// Counts a batch of events that reached the read model. `oldest_ms` is the age of its oldest event.
+    /// Counts a batch of events applied to the read model. `oldest_ms` is the age of its oldest event.
     pub fn projected(&self, events: usize, reached: &Positions, oldest_ms: Option<u64>) {
         self.events.inc_by(events as u64);
         self.reached(reached);
@@ -101,7 +101,7 @@ impl Reading {
         }
     }
 
-    /// Counts a feed as being read until the result is dropped.
+    /// Counts a feed as open until the returned guard is dropped.
     pub fn reads(&self) -> InFlight {
         InFlight::of(&self.readers)
     }

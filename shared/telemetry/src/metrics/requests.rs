@@ -19,7 +19,7 @@ labels!(OfTurnedAway {
     reason: &'static str
 });
 
-/// Buckets from an answer out of memory up to a command that waits for another service.
+/// Buckets that range from an in-memory response to a command that waits for another service.
 const REQUEST_SECONDS: [f64; 13] = [
     0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0,
 ];
@@ -47,9 +47,9 @@ pub enum TurnedAway {
     Unauthenticated,
     /// The request exceeds a limit.
     Limited,
-    /// The path is not served, or not with this method.
+    /// The path or method is not supported.
     NotServed,
-    /// The caller could not be identified for now.
+    /// Authentication is temporarily unavailable.
     Failed,
     /// Other reasons.
     Other,
@@ -63,7 +63,7 @@ pub struct Requests {
 }
 
 impl Default for Requests {
-    /// Every reason has a series from the start, with value zero.
+    /// Initializes the series for every reason to zero.
     fn default() -> Self {
         let turned_away = Counts::<OfTurnedAway>::default();
         for interface in [Interface::Http, Interface::Nats] {
@@ -88,20 +88,20 @@ impl Requests {
     pub(super) fn describe(&self, described: &mut Described) {
         described.times(
             "request",
-            "How long it took to answer an operation, by the way it came (`http`, `nats`) and the \
-             HTTP status of the answer; of a feed, to open it",
+            "Duration of requests by operation, interface (`http`, `nats`) and HTTP status. For a feed, the \
+             time to open it",
             &self.times,
         );
         described.family(
             "requests_in_flight",
-            "Requests that are not answered yet",
+            "Requests currently being processed",
             &self.in_flight,
         );
         described.family(
             "requests_turned_away",
-            "Requests that were not let in, by the way they came: `unauthenticated`, `limited` (more \
-             than is served at once), `not_served` (nothing is there, or not by that method), \
-             `failed` (it could not be told who asks), `other`; they are in no other metric and in no trace",
+            "Requests that were not admitted, by interface and reason: `unauthenticated`, `limited` \
+             (concurrency limit exceeded), `not_served` (unknown path or method), `failed` (the caller could \
+             not be identified), `other`. They appear in no other metric and in no trace",
             &self.turned_away,
         );
     }
@@ -114,7 +114,7 @@ impl Requests {
         self.turned_away.get_or_create(&label).inc();
     }
 
-    /// Counts a request as running until the result is dropped.
+    /// Counts a request as in flight until the returned guard is dropped.
     pub fn came(&self, interface: Interface) -> InFlight {
         let interface = interface.as_str();
         let gauge = self
@@ -148,7 +148,7 @@ impl TurnedAway {
         Self::Other,
     ];
 
-    /// Returns `None` if the answer is not a refusal.
+    /// Returns the reason for an error status, or `None` for any other status.
     pub fn of(status: StatusCode) -> Option<Self> {
         if !status.is_client_error() && !status.is_server_error() {
             return None;
@@ -173,7 +173,7 @@ impl TurnedAway {
     }
 }
 
-/// Counts as one in a gauge until it is dropped.
+/// A guard that increments a gauge until it is dropped.
 #[derive(Debug)]
 pub struct InFlight(Gauge);
 
@@ -191,7 +191,7 @@ impl Drop for InFlight {
 }
 
 impl RequestTarget {
-    /// The value of the label, from a closed set.
+    /// Returns the label value, which comes from a closed set.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Operation(name) => name.entry().key,
@@ -210,7 +210,7 @@ impl Interface {
     }
 }
 
-/// Maps a status to a closed set of label values: the known statuses, or else their class.
+/// Maps a status to a closed set of label values: the status itself if it is known, and otherwise its class.
 fn known(status: StatusCode) -> &'static str {
     match status.as_u16() {
         200 => "200",

@@ -1,4 +1,4 @@
-//! Metrics of exported and lost spans.
+//! Metrics of exported and dropped spans.
 
 use prometheus_client::metrics::counter::Counter;
 
@@ -6,14 +6,14 @@ use super::described::{Counts, Described, labels};
 
 labels!(OfReason { reason: &'static str });
 
-/// The reason why a span was lost.
+/// The reason why a span was dropped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lost {
     /// Spans were produced faster than the collector accepted them.
     QueueFull,
-    /// The collector could not be reached or was busy, too many times in a row.
+    /// The collector was unreachable or busy too many times in a row.
     Unreachable,
-    /// The collector refused the span.
+    /// The collector rejected the span.
     Refused,
 }
 
@@ -24,7 +24,7 @@ pub struct Spans {
 }
 
 impl Default for Spans {
-    /// Every reason has a series from the start, with value zero.
+    /// Initializes the series for every reason to zero.
     fn default() -> Self {
         let dropped = Counts::<OfReason>::default();
         for why in [Lost::QueueFull, Lost::Unreachable, Lost::Refused] {
@@ -52,12 +52,12 @@ impl Spans {
     pub(super) fn describe(&self, described: &mut Described) {
         described.plain(
             "spans_exported",
-            "Spans that the collector has taken",
+            "Spans accepted by the collector",
             &self.exported,
         );
         described.family(
             "spans_dropped",
-            "Spans that were lost: `queue_full`, `unreachable`, `refused`",
+            "Spans dropped, by reason: `queue_full`, `unreachable` or `refused`",
             &self.dropped,
         );
     }

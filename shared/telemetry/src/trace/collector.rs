@@ -1,5 +1,5 @@
-//! Requests to the collector, and its answers. The SDK's exporter only reports whether a batch was
-//! accepted, so the fate of each span is read from the answers here.
+//! Requests to the collector and its responses. The SDK's exporter reports only whether a batch was accepted, so
+//! this module reads the responses to count accepted and rejected spans.
 
 use std::sync::{
     Arc, Mutex, PoisonError,
@@ -22,7 +22,7 @@ use tokio::runtime::Handle;
 use super::{export::StartError, lost::Losses};
 use crate::{metrics::spans::Lost, trace::settings::Collector};
 
-/// The maximum size of an answer that is read. It contains the number of refused spans, and the reason.
+/// The maximum response size that is read. A response contains the number of rejected spans and the reason.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 
 /// The result of the latest request, shared between the HTTP client and the exporter.
@@ -57,7 +57,7 @@ impl Reported {
 #[derive(Debug)]
 pub struct Http {
     client: Client,
-    /// The runtime for the requests. The SDK calls from a thread of its own, which has none.
+    /// The runtime for the requests. The SDK calls from its own thread, which has no runtime.
     runtime: Handle,
     reported: Reported,
 }
@@ -131,7 +131,7 @@ fn report(answer: &Response<Bytes>) -> Report {
         return Report::Taken {
             without: usize::try_from(partial.rejected_spans).unwrap_or(0),
             reason: format!(
-                "the collector refuses some: {}",
+                "the collector rejected some spans: {}",
                 clipped(&partial.error_message)
             ),
         };
@@ -148,16 +148,16 @@ fn report(answer: &Response<Bytes>) -> Report {
         } else {
             Lost::Refused
         },
-        reason: format!("the collector answers {}", status.as_u16()),
+        reason: format!("the collector returned {}", status.as_u16()),
     }
 }
 
-/// Limits foreign text to what fits into one log line.
+/// Truncates external text to fit in one log line.
 fn clipped(text: &str) -> String {
     text.chars().take(200).collect()
 }
 
-/// An exporter that counts accepted and lost spans.
+/// An exporter that counts accepted and dropped spans.
 #[derive(Debug)]
 pub struct Counted {
     pub exporter: opentelemetry_otlp::SpanExporter,
@@ -181,7 +181,7 @@ impl SpanExporter for Counted {
             }
             (Ok(()), _) => self.losses.taken(spans),
             (Err(_), Some(Report::Not { why, reason })) => self.losses.lost(why, spans, &reason),
-            // There was an error but no answer, so the batch was never sent.
+            // An error without a response means that the batch was never sent.
             (Err(error), _) => self.losses.lost(Lost::Refused, spans, &error.to_string()),
         }
         exported

@@ -1,8 +1,8 @@
-//! The export of spans to a collector, by the OpenTelemetry SDK: OTLP over HTTP.
+//! Exports spans to a collector with the OpenTelemetry SDK, using OTLP over HTTP.
 //!
-//! Spans go into a bounded queue, and adding one never waits. A thread of the SDK sends them, and repeats
-//! failed requests as the protocol demands. If the collector is slow, absent or misconfigured, spans are
-//! lost and counted, and one log line a minute reports it. The service's own work is not affected.
+//! Spans are added to a bounded queue without blocking. An SDK thread sends them and retries failed requests as the
+//! protocol requires. If the collector is slow, unavailable or misconfigured, spans are dropped and counted, and
+//! the loss is logged once a minute. The service itself is not affected.
 
 use std::{
     sync::{
@@ -36,17 +36,18 @@ use crate::{
     trace::settings::Collector,
 };
 
-/// The time for sending the remaining spans when a service stops.
+/// The timeout for flushing the remaining spans on shutdown.
 const FINISH_WITHIN: Duration = Duration::from_secs(1);
 
-/// The entry to the queue of spans. Clones share the same queue.
+/// A handle to the span queue. Clones share the same queue.
 #[derive(Debug, Clone)]
 pub struct Tracer(Arc<Queue>);
 
 #[derive(Debug)]
 struct Queue {
     processor: BatchSpanProcessor,
-    /// The number of spans in the queue. The SDK drops spans that do not fit, and does not report how many.
+    /// The number of queued spans. It is tracked here because the SDK drops excess spans without reporting how
+    /// many.
     waiting: Arc<AtomicUsize>,
     waiting_max: usize,
     losses: Arc<Losses>,
@@ -55,20 +56,20 @@ struct Queue {
 }
 
 impl Tracer {
-    /// Adds a span to the queue. It never waits: if the queue is full, the span is lost and counted.
+    /// Adds a span to the queue without blocking. If the queue is full, the span is dropped and counted.
     pub fn tell(&self, span: Span) {
         let queue = &self.0;
         if queue.waiting.fetch_add(1, Ordering::Relaxed) >= queue.waiting_max {
             queue.waiting.fetch_sub(1, Ordering::Relaxed);
-            let reason = "there are more than the collector takes";
+            let reason = "spans are produced faster than the collector accepts them";
             queue.losses.lost(Lost::QueueFull, 1, reason);
             return;
         }
         queue.processor.on_end(span.data(queue.scope.clone()));
     }
 
-    /// Returns the context with the sampling decision of the settings. `is_callers` is true if the
-    /// context came with a request. Otherwise its trace begins here.
+    /// Returns the context with the configured sampler's decision applied. `is_callers` is true if the context came
+    /// with a request. Otherwise its trace starts here.
     pub fn sampled(&self, context: &SpanContext, is_callers: bool) -> SpanContext {
         let above = is_callers.then(|| Context::new().with_remote_span_context(context.clone()));
         let trace = context.trace_id();
@@ -85,14 +86,14 @@ impl Tracer {
 
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    #[error("cannot set up HTTP for the collector")]
+    #[error("cannot create the HTTP client for the collector")]
     Http(#[from] outbound::SetupError),
-    /// The source is left out, because its message may contain the address and thus a password.
-    #[error("the collector's address cannot be used")]
+    /// The source error is omitted, because its message may contain the URL and therefore a password.
+    #[error("invalid collector URL")]
     Address,
 }
 
-/// Starts the export of spans to the configured collector.
+/// Starts exporting spans to the configured collector.
 pub fn start(
     to: &Collector,
     resource: &Resource,
@@ -135,7 +136,7 @@ pub fn start(
 }
 
 impl Tracer {
-    /// Sends the remaining spans, within the time limit for a stop.
+    /// Flushes the remaining spans within the shutdown timeout.
     pub async fn finish(&self) {
         let queue = Arc::clone(&self.0);
         // The call blocks on the SDK's thread, which in turn needs this runtime.
@@ -143,7 +144,7 @@ impl Tracer {
             queue.processor.shutdown_with_timeout(FINISH_WITHIN)
         });
         if !matches!(finishing.await, Ok(Ok(()))) {
-            tracing::info!("spans are given up that the collector has not taken in time");
+            tracing::info!("dropping spans that the collector did not accept before shutdown");
         }
     }
 }

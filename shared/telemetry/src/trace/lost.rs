@@ -1,4 +1,4 @@
-//! Reports lost spans: each is counted, and the log gets one line a minute.
+//! Reports dropped spans. Each is counted, and at most one line per minute is logged.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::metrics::spans::{Lost, Spans};
 
-/// The minimum time between two log lines about losses.
+/// The minimum interval between log lines about dropped spans.
 const SAY_EVERY: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
@@ -33,7 +33,7 @@ impl Losses {
         }
     }
 
-    /// Counts lost spans, and logs at most one line a minute, however many are lost.
+    /// Counts dropped spans and logs at most one line per minute, however many are dropped.
     pub fn lost(&self, why: Lost, spans: usize, reason: &str) {
         self.counts.dropped(why, spans);
         let mut untold = self.untold();
@@ -44,7 +44,7 @@ impl Losses {
         let spans = std::mem::take(&mut untold.spans);
         untold.said = Some(Instant::now());
         drop(untold);
-        tracing::warn!(reason, spans, "spans do not reach the collector");
+        tracing::warn!(reason, spans, "failed to export spans to the collector");
     }
 
     pub fn taken(&self, spans: usize) {
@@ -53,12 +53,12 @@ impl Losses {
         if untold.said.is_some_and(|said| said.elapsed() >= SAY_EVERY) {
             let lost = std::mem::take(&mut *untold).spans;
             drop(untold);
-            tracing::info!(spans_lost = lost, "the collector takes spans again");
+            tracing::info!(spans_lost = lost, "the collector is accepting spans again");
         }
     }
 
     fn untold(&self) -> MutexGuard<'_, Untold> {
-        // A panic cannot leave this state half-changed, so a poisoned lock is safe to use.
+        // A panic cannot leave this state partially updated, so a poisoned lock is safe to use.
         self.untold.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
