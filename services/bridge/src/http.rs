@@ -63,7 +63,7 @@ impl Api {
     }
 
     /// Calls an action's operation and reports the outcome within the given time. The bridge never waits for an
-    /// unavailable API, because only the control plane knows whether a call was canceled or held in the meantime.
+    /// unavailable API, because only the control plane knows whether a call was cancelled or held in the meantime.
     pub async fn call(&self, call: &Call, within: Duration) -> Response {
         let failed = |code, message| Reply::Error(Failure::permanent(code, message)).into();
         let Some(operation) = self.operation(&call.action) else {

@@ -40,7 +40,7 @@ const RECONNECT_MIN: Duration = Duration::from_millis(250);
 const RECONNECT_MAX: Duration = Duration::from_secs(15);
 
 /// If connecting takes longer than this, the call is returned to the control plane unsent, because only the control
-/// plane knows whether it was canceled or held in the meantime.
+/// plane knows whether it was cancelled or held in the meantime.
 const CALL_AGE_MAX: Duration = Duration::from_secs(1);
 
 /// The maximum time that an exclusive call is queued in the bridge. It is then returned to the control plane, which

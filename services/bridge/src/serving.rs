@@ -62,7 +62,7 @@ impl Bridge {
         skills.map(|(key, version)| format!("{key}@{version}"))
     }
 
-    /// Serves calls until `stop` is canceled, and then finishes the calls already received.
+    /// Serves calls until `stop` is cancelled, and then finishes the calls already received.
     pub async fn serve(
         self,
         worker: &Worker,

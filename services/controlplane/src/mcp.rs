@@ -7,7 +7,7 @@
 //! * [`staleness`]: detects replayed results that later changes have made stale
 //! * [`plans`]: the built-in tools
 //! * [`resources`]: resources and prompts of attached servers
-//! * [`requests`]: canceled requests and closed sessions
+//! * [`requests`]: cancelled requests and closed sessions
 //! * [`door`]: the HTTP endpoint, where each caller has its own token
 //!
 //! Results do not depend on in-memory state, so any replica can serve any request. By design, there is no tool for

@@ -371,12 +371,12 @@ impl Stop {
         self.asked.cancelled().await;
     }
 
-    /// Returns the token that is canceled to start a graceful shutdown.
+    /// Returns the token that is cancelled to start a graceful shutdown.
     pub fn asked(&self) -> CancellationToken {
         self.asked.clone()
     }
 
-    /// Returns the token that is canceled to kill everything immediately.
+    /// Returns the token that is cancelled to kill everything immediately.
     pub fn hurry(&self) -> CancellationToken {
         self.hurry.clone()
     }

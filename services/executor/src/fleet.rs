@@ -75,7 +75,7 @@ pub struct Fleet {
     drivers: Mutex<BTreeMap<AggregateId, Awake>>,
     /// Notified when a driver exits.
     room: Notify,
-    /// Canceled once shutdown has been requested and all drivers have finished.
+    /// Cancelled once shutdown has been requested and all drivers have finished.
     stopped: CancellationToken,
 }
 

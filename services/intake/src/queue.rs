@@ -37,7 +37,7 @@ impl Queue {
     pub async fn enter<'a>(&'a self, aggregate: &'a AggregateId) -> Place<'a> {
         let gate = Arc::clone(self.gates().entry(aggregate.clone()).or_default());
         let turn = Arc::clone(&gate).try_lock_owned().ok();
-        // Create the `Place` before waiting, so that a canceled request also leaves the queue.
+        // Create the `Place` before waiting, so that a cancelled request also leaves the queue.
         let mut place = Place {
             queue: self,
             aggregate,

@@ -123,7 +123,7 @@ impl Destinations {
         let all = match file {
             Some(path) => {
                 let paths = vec![path.to_owned()];
-                Watched::load("the notification destinations remain", paths, || read(path))?
+                Watched::load("the notification destinations", paths, || read(path))?
             }
             None => Watched::fixed(All::new()),
         };
@@ -163,11 +163,9 @@ impl Endpoint {
             tls,
             ..Options::default()
         };
-        let current = Watched::load(
-            "the destination's connection settings remain",
-            paths,
-            || Self::load(&url, &options),
-        )?;
+        let current = Watched::load("the destination's connection settings", paths, || {
+            Self::load(&url, &options)
+        })?;
         Ok(Self {
             url,
             options,

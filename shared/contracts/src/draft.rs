@@ -66,7 +66,7 @@ struct Step {
     #[schemars(default, range(min = 1, max = 900_000))]
     timeout_ms: Option<u64>,
     /// The action that compensates for this step. It runs if the step was performed and the execution later fails
-    /// or is canceled.
+    /// or is cancelled.
     #[schemars(default)]
     compensate: Option<Undoing>,
 }

@@ -34,7 +34,7 @@ pub struct PlanStep {
     /// The step's condition. If omitted, the step runs unconditionally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub when: Option<Condition>,
-    /// The step that this one compensates for. The compensation runs only if the run fails or is canceled after
+    /// The step that this one compensates for. The compensation runs only if the run fails or is cancelled after
     /// that step was performed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undoes: Option<StepId>,

@@ -52,7 +52,7 @@ pub const REASON_CHARS_MAX: usize = 1000;
 )]
 #[serde(rename_all = "snake_case")]
 pub enum Overlap {
-    /// The new run is skipped. Its execution is canceled immediately and references the run in progress.
+    /// The new run is skipped. Its execution is cancelled immediately and references the run in progress.
     #[default]
     Skip,
     /// Both runs proceed concurrently.

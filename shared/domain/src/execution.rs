@@ -4,7 +4,7 @@
 //! * [`planning`]: the planner's decisions
 //! * [`verification`]: the verifier's inputs, and its verdicts as events
 //! * [`running`], [`steps`], [`ending`]: the executor's decisions
-//! * `undoing`: rollback of a failed or canceled run
+//! * `undoing`: rollback of a failed or cancelled run
 //! * [`waits`]: the timers that a state waits for
 //! * [`rules`]: the versions of all these decisions, and the differences between them
 //! * `state`, `step`: the states of an execution and its steps; `reading`: queries on a state

@@ -111,11 +111,7 @@ impl Providers {
         let read = || read(path, &[], &mut waiting);
         Ok(Self {
             path: path.to_owned(),
-            watched: Watched::load(
-                "the identity providers could not be reloaded and stay",
-                paths,
-                read,
-            )?,
+            watched: Watched::load("the identity providers", paths, read)?,
             waiting: Mutex::default(),
             told: Mutex::new(LogQuota {
                 since: Instant::now(),

@@ -236,14 +236,10 @@ impl Principals {
     /// Loads the file. A missing or empty file has no principals. An invalid file is an error.
     pub fn load(path: Option<&Path>) -> Result<Self, PrincipalsError> {
         let paths = path.map(Path::to_owned).into_iter().collect();
-        let watched = Watched::load(
-            "the principals could not be reloaded and stay",
-            paths,
-            || match path {
-                Some(path) => read(path),
-                None => Ok(Vec::new()),
-            },
-        )?;
+        let watched = Watched::load("the principals", paths, || match path {
+            Some(path) => read(path),
+            None => Ok(Vec::new()),
+        })?;
         Ok(Self {
             path: path.map(Path::to_owned),
             watched,

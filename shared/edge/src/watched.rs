@@ -16,7 +16,7 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// A value loaded from a set of related files.
 pub struct Watched<T> {
-    /// The start of the log message for a failed reload, which continues with "as before".
+    /// What the files contain, for the log message about a failed reload.
     what: &'static str,
     paths: Vec<PathBuf>,
     state: Mutex<State<T>>,
@@ -85,7 +85,10 @@ impl<T> Watched<T> {
                         state.refused = None;
                     }
                     Err(error) if state.refused.as_ref() != Some(&found) => {
-                        tracing::error!("{} as before: {}", self.what, journal::chain(&error));
+                        let (what, error) = (self.what, journal::chain(&error));
+                        tracing::error!(
+                            "cannot reload {what}; keeping the previous version: {error}"
+                        );
                         state.refused = Some(found);
                     }
                     Err(_) => {}

@@ -128,7 +128,7 @@ impl Tokens {
                 return result.clone();
             }
         }
-        // The request outlives a canceled caller, because the response may contain the only copy of a rotated
+        // The request outlives a cancelled caller, because the response may contain the only copy of a rotated
         // refresh token.
         let (this, client) = (self.clone(), client.clone());
         let request = tokio::spawn(async move {

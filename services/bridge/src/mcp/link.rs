@@ -188,7 +188,7 @@ impl Link {
         let mut listed = self.listed.lock().await;
         let has_changed = &self.service.service().has_changed;
         if has_changed.swap(false, Ordering::Relaxed) {
-            // Clear the list first, so that it remains invalidated if the request fails or is canceled.
+            // Clear the list first, so that it remains invalidated if the request fails or is cancelled.
             listed.tools.clear();
         }
         if listed.tools.is_empty() || listed.at.elapsed() >= LISTED_FOR {

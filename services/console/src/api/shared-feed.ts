@@ -96,7 +96,7 @@ export class SharedFeed {
     locks
       .request(this.name, options, () => (this.lockRequest === lockRequest ? this.lead() : undefined))
       .catch(() => {
-        // Another tab stole the lock, or this tab canceled its request.
+        // Another tab stole the lock, or this tab cancelled its request.
         if (this.lockRequest !== lockRequest) return;
         this.resign?.();
         this.requestLock(new AbortController());

@@ -134,7 +134,7 @@ export interface State {
   policyVersion?: string | undefined;
   runId?: string | undefined;
   startedAt?: number | undefined;
-  /** The user who last paused, canceled or rejected the execution, and their reason. */
+  /** The user who last paused, cancelled or rejected the execution, and their reason. */
   lastAction?: { by: string; reason?: string | undefined } | undefined;
   failure?: { code: string; message?: string | undefined; stepId?: string | undefined } | undefined;
   isObserved?: boolean;

@@ -23,7 +23,7 @@ export interface StatusLabel {
 }
 
 const FAILURE_LABELS: Record<string, StatusLabel> = {
-  CANCELLED: { tone: 'idle', label: 'Canceled' },
+  CANCELLED: { tone: 'idle', label: 'Cancelled' },
   APPROVAL_REJECTED: { tone: 'refused', label: 'Rejected' },
   APPROVAL_EXPIRED: { tone: 'failed', label: 'Approval expired' },
   POLICY_BLOCKED: { tone: 'refused', label: 'Blocked by policy' },
@@ -265,7 +265,7 @@ function failure(state: State, reasonSuffix: string): string {
   const at = stepId ? ` ${stepId}` : '';
   switch (code) {
     case 'CANCELLED':
-      return `Canceled${state.lastAction ? ` by ${state.lastAction.by}` : ''}${reasonSuffix}`;
+      return `Cancelled${state.lastAction ? ` by ${state.lastAction.by}` : ''}${reasonSuffix}`;
     case 'APPROVAL_REJECTED':
       return `${state.lastAction?.by ?? 'An approver'} rejected${at || ' the execution'}${reasonSuffix}`;
     case 'APPROVAL_EXPIRED':
@@ -382,7 +382,7 @@ export function describeEvent({ event, data }: HistoryEvent): string {
     case 'execution.step.failed':
       return `Failed with ${String(data.errorCode)}${data.nextAttemptAt ? ', retry scheduled' : ''}`;
     case 'execution.cancel.requested':
-      return 'canceled';
+      return 'cancelled';
     case 'execution.paused':
       return 'paused';
     case 'execution.resumed':

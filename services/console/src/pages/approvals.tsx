@@ -228,7 +228,7 @@ function decision({ type, data, correlationid }: FeedEvent): { about: string; me
     case 'execution.step.corrected':
       return { about: step, message: `${by} corrected the inputs, so this request is obsolete.` };
     case 'execution.cancel.requested':
-      return { about: correlationid, message: `${by} canceled the execution.` };
+      return { about: correlationid, message: `${by} cancelled the execution.` };
     case 'execution.stopping':
     case 'execution.failed':
       return {

@@ -19,8 +19,8 @@ import { Line, Message } from './untrusted-text';
 const LABELS: Record<BulkAction, { title: string; doing: string; done: string; description: string }> = {
   cancel: {
     title: 'Cancel',
-    doing: 'Canceling',
-    done: 'canceled',
+    doing: 'Cancelling',
+    done: 'cancelled',
     description: 'No new steps start. Running steps are allowed to finish.',
   },
   pause: {

@@ -94,7 +94,7 @@ enum UnderWay {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Restored {
-    /// The number of canceled executions.
+    /// The number of cancelled executions.
     cancelled: u64,
     /// The number of intents that were queued for intake and were not restored.
     left_out: u64,
@@ -145,7 +145,7 @@ fn tell(restored: &Restored, next: &str, screen: Screen) -> Result<(), Failure> 
         let under_way = match (summary.unfinished, cancelled) {
             (0, _) => "none unfinished".to_owned(),
             (number, 0) => format!("{number} will resume"),
-            (_, cancelled) => format!("{cancelled} canceled"),
+            (_, cancelled) => format!("{cancelled} cancelled"),
         };
         let left_out = match left_out {
             0 => String::new(),

@@ -73,7 +73,7 @@ impl Deed {
 
     const fn done(self) -> &'static str {
         match self {
-            Self::Cancel => "canceled",
+            Self::Cancel => "cancelled",
             Self::Pause => "paused",
             Self::Resume => "resumed",
             Self::Retry => "retried",

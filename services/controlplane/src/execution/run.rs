@@ -115,7 +115,7 @@ pub async fn retry(
         if !may_ask(screen) {
             screen.aside().note("warning", warning);
         } else if !is_confirmed(screen, &[warning.to_owned()]) {
-            return Err(Failure::Unsuccessful("retry canceled".to_owned()));
+            return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
         }
     }
     let is_step = |id: &StepId| failed.steps.iter().flatten().any(|it| it.id == *id);
@@ -146,7 +146,7 @@ pub async fn retry(
         {
             let doubts: Vec<_> = in_doubt(&failed).collect();
             if !is_confirmed(screen, &doubts) {
-                return Err(Failure::Unsuccessful("retry canceled".to_owned()));
+                return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
             }
             // Confirm only the steps that were shown, not any added since.
             input.confirm = failed.may_have_been_done;

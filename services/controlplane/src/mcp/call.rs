@@ -70,7 +70,7 @@ pub struct Request {
     /// `None` if the transport cannot match a cancellation to its request.
     pub session: Option<SessionKey>,
     pub requests: Arc<Requests>,
-    /// Set only over HTTP. Canceled when the server shuts down.
+    /// Set only over HTTP. Cancelled when the server shuts down.
     pub server_stop: Option<CancellationToken>,
     pub console_url: String,
     pub received: Instant,
@@ -258,7 +258,7 @@ impl Request {
         };
         let Some(output) = self.context.ct.run_until_cancelled(followed).await else {
             self.abandon(id, is_started).await;
-            return Err(ErrorData::internal_error("the request was canceled", None));
+            return Err(ErrorData::internal_error("the request was cancelled", None));
         };
         let output = output?;
         let record = &output.execution;
@@ -411,7 +411,7 @@ impl Request {
         }
     }
 
-    /// Handles a request whose caller canceled it or disconnected.
+    /// Handles a request whose caller cancelled it or disconnected.
     async fn abandon(&self, id: ExecutionId, is_started: bool) {
         // Over stdio, the handlers for cancellation and session close report this instead.
         let Some(stop) = &self.server_stop else {
@@ -422,7 +422,7 @@ impl Request {
         let is_cancel =
             version.is_some_and(|it| it.as_str() >= ProtocolVersion::V_2026_07_28.as_str());
         if is_cancel && is_started && !stop.is_cancelled() {
-            let reason = "the MCP client canceled the call by closing its stream".to_owned();
+            let reason = "the MCP client cancelled the call by closing its stream".to_owned();
             requests::log_failure(requests::cancel(&self.api, id, reason).await);
         } else {
             requests::report(&self.api, id, CallerState::Disconnected).await;

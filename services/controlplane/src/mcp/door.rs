@@ -264,7 +264,7 @@ pub struct Place {
     pub address_file: Option<PathBuf>,
 }
 
-/// Serves requests until `stop` is canceled.
+/// Serves requests until `stop` is cancelled.
 pub async fn serve(
     door: Door,
     place: Place,

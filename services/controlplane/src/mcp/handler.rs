@@ -317,7 +317,7 @@ impl ServerHandler for Agents {
         context: RequestContext<RoleServer>,
     ) -> Result<(), ErrorData> {
         let id = plans::parse_execution_id(&params.task_id)?;
-        let reason = "the agent canceled its task".to_owned();
+        let reason = "the agent cancelled its task".to_owned();
         let cancelled = requests::cancel(&self.request(context)?.api, id, reason).await;
         cancelled.map_err(|failure| protocol_error(&failure))
     }

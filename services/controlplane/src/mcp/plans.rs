@@ -234,7 +234,7 @@ async fn cancel(request: &Request, arguments: &Arguments) -> Result<CallToolResp
         return Ok(CallToolResult::success(vec![ContentBlock::text(text)]).into());
     }
     if !output.execution.status.is_terminal() {
-        let reason = "the agent canceled its call".to_owned();
+        let reason = "the agent cancelled its call".to_owned();
         match requests::cancel(&request.api, id, reason).await {
             Err(failure) if !requests::has_ended(&failure) => {
                 return Err(invalid(failure.to_string()));

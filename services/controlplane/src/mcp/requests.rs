@@ -49,16 +49,16 @@ struct Entry {
 }
 
 enum State {
-    /// The request started this execution, so canceling the request cancels the execution.
+    /// The request started this execution, so cancelling the request cancels the execution.
     Started(ExecutionId),
     /// The request only waits for an execution that another request started.
     Joined(ExecutionId),
-    /// The client canceled the request for this reason.
+    /// The client cancelled the request for this reason.
     Cancelled(String),
 }
 
 impl Requests {
-    /// Tracks a request's execution. Cancels the execution if the request has already been canceled.
+    /// Tracks a request's execution. Cancels the execution if the request has already been cancelled.
     pub async fn add(
         &self,
         api: &Api,
@@ -79,7 +79,7 @@ impl Requests {
         }
     }
 
-    /// Returns true if the client has canceled the request and will therefore ignore its response.
+    /// Returns true if the client has cancelled the request and will therefore ignore its response.
     pub fn is_cancelled(&self, session: &SessionKey, request: &RequestId) -> bool {
         let request = digest(request);
         let is_same = |entry: &&Entry| entry.session == *session && entry.request == request;
@@ -103,7 +103,7 @@ impl Requests {
         };
         let reason = about.reason.as_deref().unwrap_or("no reason given");
         let reason: String = reason.chars().take(REASON_CHARS_MAX).collect();
-        let reason = format!("the MCP client canceled the call: {reason}");
+        let reason = format!("the MCP client cancelled the call: {reason}");
         match self.replace(&session, &request, State::Cancelled(reason.clone())) {
             Some(State::Started(execution)) => log_failure(cancel(api, execution, reason).await),
             Some(State::Joined(execution)) => {

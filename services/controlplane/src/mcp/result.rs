@@ -145,7 +145,7 @@ impl<'a> Response<'a> {
         };
         if is_cancelled && !record.steps.iter().flatten().any(has_run) {
             let text = format!(
-                "Execution {} was canceled. Nothing was executed.",
+                "Execution {} was cancelled. Nothing was executed.",
                 record.execution_id
             );
             return Ok(self.with_meta(CallToolResult::success(vec![ContentBlock::text(text)])));
@@ -441,7 +441,7 @@ fn state(output: &GetOutput) -> String {
     sentences.join(" ")
 }
 
-/// Returns the result of a finished execution. A completed step counts even if its run was canceled.
+/// Returns the result of a finished execution. A completed step counts even if its run was cancelled.
 fn ended(output: &GetOutput) -> Result<CallToolResult, ErrorData> {
     let value = call_values(output).and_then(|values| values.output.as_ref());
     match (native(output), value) {

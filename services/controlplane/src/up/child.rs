@@ -85,7 +85,7 @@ enum Stage {
 pub struct Children {
     screen: Screen,
     hurry: CancellationToken,
-    /// Canceled once startup is complete. Until then, a child that exits is not restarted, so that its error is
+    /// Cancelled once startup is complete. Until then, a child that exits is not restarted, so that its error is
     /// reported.
     is_up: CancellationToken,
     brokers: Vec<Child>,

@@ -110,7 +110,7 @@ pub fn sign_in_link(codes: &Codes, url: &str, token: &str) -> String {
     format!("{url}/sign-in#code={code}")
 }
 
-/// Serves until `stop` is canceled, and then waits for open requests to drain.
+/// Serves until `stop` is cancelled, and then waits for open requests to drain.
 pub async fn serve(
     codes: Codes,
     listener: TcpListener,

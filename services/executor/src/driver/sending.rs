@@ -37,7 +37,7 @@ enum Effect {
 
 impl Driver<'_> {
     /// Runs the effect of a start event that was just stored. If storing it was slow, first rechecks the catalog
-    /// and the log, because the attempt may have been taken over or canceled.
+    /// and the log, because the attempt may have been taken over or cancelled.
     pub(super) async fn send(
         &mut self,
         start: Start,

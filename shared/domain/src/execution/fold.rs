@@ -240,7 +240,7 @@ fn cancel_requested(known: &mut Known, event: &CancelRequested) -> Fold {
     known.stop = Some(Stop {
         code: FailureCode::Cancelled,
         step: None,
-        message: format!("canceled by `{}`: {reason}{earlier}", event.by.id),
+        message: format!("cancelled by `{}`: {reason}{earlier}", event.by.id),
     });
     Ok(())
 }

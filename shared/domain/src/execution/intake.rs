@@ -3,7 +3,7 @@
 //!
 //! * `submission`: submitting an intent
 //! * `caller`: duplicate requests, and whether the requester is still waiting
-//! * `control`: canceling an execution, and pausing, resuming and retrying a run
+//! * `control`: cancelling an execution, and pausing, resuming and retrying a run
 //! * `correcting`: changing the inputs of steps, and rerunning them
 //! * `drafts`: submitting a draft, and requesting the plan
 //! * `messages`: external signals and comments

@@ -1,4 +1,4 @@
-//! Rollback: a failed or canceled run compensates its steps in reverse order of completion.
+//! Rollback: a failed or cancelled run compensates its steps in reverse order of completion.
 //!
 //! Each compensation is a step of the plan, so it is evaluated, approved, retried and displayed like any other.
 //! Compensation steps run only while the run is stopping, one at a time.

@@ -160,7 +160,7 @@ pub fn submission(
         text: created.text.clone(),
         metadata: created.metadata.clone(),
         draft: created.draft.clone().map(Value::Object),
-        // A skipped run must not start before it is canceled.
+        // A skipped run must not start before it is cancelled.
         start: if after.is_some() {
             Start::Manual
         } else {

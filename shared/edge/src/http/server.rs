@@ -65,7 +65,7 @@ impl Default for Bounds {
     }
 }
 
-/// Serves until `shutdown` is canceled, then gives in-flight requests time to finish.
+/// Serves until `shutdown` is cancelled, then gives in-flight requests time to finish.
 pub async fn serve(
     listener: TcpListener,
     tls: Option<Arc<Tls>>,

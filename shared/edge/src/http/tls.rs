@@ -75,7 +75,7 @@ impl Tls {
     pub fn load(files: Files) -> Result<Self, TlsError> {
         let mut paths = vec![files.cert.clone(), files.key.clone()];
         paths.extend(files.client_ca.clone());
-        let what = "the TLS certificate could not be reloaded and stays";
+        let what = "the TLS certificate";
         Ok(Self {
             watched: Watched::load(what, paths, || read(&files))?,
             files,

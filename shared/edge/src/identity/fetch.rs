@@ -46,11 +46,7 @@ impl Fetcher {
         let paths = ca_file.map(Path::to_owned).into_iter().collect();
         let connect = || client(url, ca_file);
         Ok(Self {
-            client: Watched::load(
-                "a provider's CA certificates could not be reloaded and stay",
-                paths,
-                connect,
-            )?,
+            client: Watched::load("a provider's CA certificates", paths, connect)?,
             url: url.to_owned(),
             ca_file: ca_file.map(Path::to_owned),
         })

@@ -52,11 +52,7 @@ impl KeySet {
             return Ok(Self::Url(remote));
         };
         let paths = vec![path.clone()];
-        let keys = Watched::load(
-            "a provider's keys could not be reloaded and stay",
-            paths,
-            || read(&path),
-        )?;
+        let keys = Watched::load("a provider's keys", paths, || read(&path))?;
         Ok(Self::File { path, keys })
     }
 

@@ -132,7 +132,7 @@ impl Remote {
     }
 
     /// Fetches the keys, or waits for a fetch that is already running. The fetch continues if the caller is
-    /// canceled.
+    /// cancelled.
     pub async fn refresh(self: &Arc<Self>) {
         let Ok(turn) = Arc::clone(&self.turn).try_lock_owned() else {
             drop(self.turn.lock().await);

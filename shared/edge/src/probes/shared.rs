@@ -51,7 +51,7 @@ mod tests {
         }
     }
 
-    /// Canceling one caller does not prevent others from getting a result.
+    /// Cancelling one caller does not prevent others from getting a result.
     #[tokio::test(start_paused = true)]
     async fn a_question_that_was_given_up_is_asked_again() {
         let asked = SharedAnswer::default();

@@ -55,7 +55,7 @@ impl Signals {
 /// The shutdown state of a service.
 pub struct Ending {
     host: Arc<Host>,
-    /// Canceled once connections should be closed after their next response.
+    /// Cancelled once connections should be closed after their next response.
     leaving: CancellationToken,
     /// When the metrics were last scraped.
     read_at: watch::Sender<Option<Instant>>,

@@ -152,7 +152,7 @@ message! {
         after: Vec<StepId>,
         /// The step's condition. If it is false, the step is skipped.
         when: String,
-        /// The step that this one compensates for, if the run fails or is canceled after that step was performed.
+        /// The step that this one compensates for, if the run fails or is cancelled after that step was performed.
         undoes: StepId,
         /// The reason the step was skipped. Present if its condition was false or a step that it needs was skipped.
         skipped_because: String,

@@ -61,7 +61,7 @@ pub fn is_joinable(known: &Known, join: Join, now: Timestamp) -> bool {
         || (known.collected_at().is_none() && now.since_ms(known.updated_at()) < JOIN_WINDOW_MS)
 }
 
-/// Returns whether the execution was canceled before any step could take effect. It then has no result to collect.
+/// Returns whether the execution was cancelled before any step could take effect. It then has no result to collect.
 fn is_cancelled_without_effect(known: &Known) -> bool {
     let is_cancelled = known.ends_by(FailureCode::Cancelled).is_some();
     let mut steps = known.steps().into_iter().flatten();

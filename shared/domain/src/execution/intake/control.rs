@@ -1,4 +1,4 @@
-//! Pausing, resuming and retrying a run, and canceling it by run ID.
+//! Pausing, resuming and retrying a run, and cancelling it by run ID.
 
 use contracts::{
     events::{

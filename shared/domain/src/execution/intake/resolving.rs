@@ -160,7 +160,7 @@ impl Known {
 }
 
 /// Checks that a resolution alone cannot resume the plan. During a rollback it can, unless the execution is
-/// canceled.
+/// cancelled.
 pub fn check_stays_stopped(known: &Known) -> Result<(), Rejection> {
     if known.may_cancel_stopping(known.rules) {
         return Err(Rejection::MayResume);
