@@ -1,0 +1,109 @@
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { ApiError, get } from '../api/client';
+import { feedPosition, useFeed } from '../api/shared-feed';
+import type { TraceEntry } from '../api/types';
+import { fromFeedEvent, fromTraceEntry, type HistoryEvent } from '../model/history';
+import { useThrottled } from './load';
+
+interface Trace {
+  entries: TraceEntry[];
+  nextAfter?: number | null;
+}
+
+/** The number of events per request. An execution has at most 10,000. */
+const PAGE = 500;
+
+export interface History {
+  events: readonly HistoryEvent[];
+  /** False until all stored events have been read. */
+  isComplete: boolean;
+  error: unknown;
+  reload: () => void;
+}
+
+/** Loads the stored events of an execution page by page, then appends new events as they arrive. */
+export function useHistory(id: string, changed: () => void): History {
+  const [shown, show] = useState<Omit<History, 'reload'>>({
+    events: [],
+    isComplete: false,
+    error: undefined,
+  });
+  /** All known events. Rendering is throttled, so that a burst of events causes one update. */
+  const known = useRef<HistoryEvent[]>([]);
+  const reading = useRef<AbortController | undefined>(undefined);
+  const isBehind = useRef(false);
+  const hidesPayloads = useRef(false);
+  const changedSoon = useThrottled(changed, 1000);
+  const rerender = useThrottled(() => show((before) => ({ ...before, events: [...known.current] })), 60);
+
+  const page = async (after: number, signal: AbortSignal): Promise<Trace> => {
+    const path = `/v1/executions/${id}/trace`;
+    const query = { after, limit: PAGE, atLeast: feedPosition() };
+    if (!hidesPayloads.current) {
+      try {
+        return await get<Trace>(path, { ...query, includePayloads: true }, signal);
+      } catch (error) {
+        if (!(error instanceof ApiError) || error.status !== 403) throw error;
+        // Users without access to payloads can still see the events.
+        hidesPayloads.current = true;
+      }
+    }
+    return get<Trace>(path, query, signal);
+  };
+
+  const read = async () => {
+    isBehind.current = true;
+    if (reading.current) return;
+    const control = new AbortController();
+    reading.current = control;
+    try {
+      while (isBehind.current) {
+        isBehind.current = false;
+        let after: number | null | undefined = known.current.at(-1)?.version ?? 0;
+        while (after !== null && after !== undefined) {
+          const { entries, nextAfter } = await page(after, control.signal);
+          if (control.signal.aborted) return;
+          known.current.push(...entries.map(fromTraceEntry));
+          show({ events: [...known.current], isComplete: !nextAfter, error: undefined });
+          after = nextAfter;
+        }
+      }
+    } catch (error) {
+      if (control.signal.aborted) return;
+      // Users without access to events see the execution record instead.
+      const isHidden = error instanceof ApiError && error.status === 403;
+      show((before) => ({ ...before, isComplete: true, error: isHidden ? undefined : error }));
+    } finally {
+      if (reading.current === control) reading.current = undefined;
+    }
+  };
+
+  useEffect(() => {
+    read();
+    return () => reading.current?.abort();
+  }, []);
+
+  useFeed({
+    onEvents: (events) => {
+      const own = events.filter(({ correlationid }) => correlationid === id);
+      if (own.length === 0) return;
+      changedSoon();
+      for (const event of own) {
+        const last = known.current.at(-1);
+        const version = Number(event.aggregateversion);
+        if (version <= (last?.version ?? 0)) continue;
+        if (reading.current || version !== (last?.version ?? 0) + 1) {
+          read();
+          return;
+        }
+        known.current.push(fromFeedEvent(event, last?.status ?? 'received'));
+      }
+      rerender();
+    },
+    restart: () => {
+      read();
+      changedSoon();
+    },
+  });
+  return { ...shown, reload: read };
+}

@@ -1,0 +1,93 @@
+import type { ComponentChildren } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import type { ApprovalSummary } from '../api/types';
+import { type Choice, type Outcome, vote } from '../model/votes';
+
+/** Keeps a draft note across a sign-in or a page reload. */
+function useNote(id: string): [string, (text: string) => void] {
+  const name = `note ${id}`;
+  const [note, setNote] = useState(() => sessionStorage.getItem(name) ?? '');
+  return [
+    note,
+    (text) => {
+      setNote(text);
+      if (text) sessionStorage.setItem(name, text);
+      else sessionStorage.removeItem(name);
+    },
+  ];
+}
+
+interface Props {
+  item: ApprovalSummary;
+  onOutcome: (id: string, outcome: Outcome) => void;
+  refresh: () => void;
+  canApprove: boolean;
+  /** Additional actions, displayed until the viewer chooses a vote. */
+  children?: ComponentChildren;
+}
+
+/** Casts a vote. It requires a confirmation, to prevent accidental votes. */
+export function VoteForm({ item, canApprove, onOutcome, refresh, children }: Props) {
+  const id = item.approval.blockId;
+  const [note, setNote] = useNote(id);
+  const [choice, setChoice] = useState<Choice>();
+  const [failure, setFailure] = useState('');
+  const [isBusy, setBusy] = useState(false);
+  const field = useRef<HTMLInputElement>(null);
+  useEffect(() => field.current?.focus(), [choice]);
+  if (!choice) {
+    return (
+      <div class="vote-form">
+        {canApprove && (
+          <button type="button" class="approve" data-key="a" onClick={() => setChoice('approve')}>
+            Approve
+          </button>
+        )}
+        <button type="button" class="reject" data-key="r" onClick={() => setChoice('reject')}>
+          Reject
+        </button>
+        {children}
+      </div>
+    );
+  }
+  const send = async (event: Event) => {
+    event.preventDefault();
+    if (isBusy) return;
+    setBusy(true);
+    setFailure('');
+    const outcome = await vote(item, choice, note);
+    setBusy(false);
+    if (outcome.kind === 'refused') {
+      setFailure(outcome.message);
+      return;
+    }
+    setNote('');
+    onOutcome(id, outcome);
+    refresh();
+  };
+  const isApproval = choice === 'approve';
+  return (
+    <form
+      class="vote-form"
+      onSubmit={send}
+      onKeyDown={(event) => event.key === 'Escape' && setChoice(undefined)}
+    >
+      <input
+        ref={field}
+        value={note}
+        maxLength={1000}
+        aria-label={isApproval ? 'Note' : 'Reason'}
+        placeholder={isApproval ? 'Note (optional)' : 'Reason for rejection'}
+        required={!isApproval}
+        onInput={(event) => setNote(event.currentTarget.value)}
+      />
+      <button type="submit" class={choice} disabled={isBusy || (!isApproval && !note.trim())}>
+        {isBusy ? 'Submitting…' : isApproval ? 'Confirm approval' : 'Reject and stop run'}
+      </button>
+      <button type="button" class="plain" onClick={() => setChoice(undefined)}>
+        Back
+      </button>
+      {failure && <p role="alert">{failure}</p>}
+    </form>
+  );
+}
