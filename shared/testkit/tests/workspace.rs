@@ -186,7 +186,7 @@ fn crates() -> BTreeMap<String, BTreeSet<String>> {
 #[test]
 fn dependencies_point_one_way() {
     let crates = crates();
-    let allowed: BTreeMap<&str, &[&str]> = MAY_DEPEND_ON.into_iter().collect();
+    let allowed: BTreeMap<&str, &[&str]> = MAY_DEPEND_ON.iter().copied().collect();
     for (name, dependencies) in &crates {
         let allowed = allowed
             .get(name.as_str())
