@@ -11,6 +11,7 @@
 //! * [`report`]: the figures; [`table`]: text output; [`compare`]: compares two reports
 
 pub mod compare;
+pub mod harness;
 pub mod pattern;
 pub mod plan;
 pub mod process;

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use clap::Parser as _;
-use controlplane::{command::CommandLine, service};
+use controlplane::commands::{CommandLine, service};
 
 // INVARIANT: single-threaded runtime. Child processes are killed when the thread that started them exits
 // (`up::child`), so that thread must live as long as the process.
@@ -11,6 +11,6 @@ use controlplane::{command::CommandLine, service};
 async fn main() -> ExitCode {
     match service::called() {
         Some(service) => service::run(service).await,
-        None => controlplane::command::run(CommandLine::parse()).await,
+        None => controlplane::commands::run(CommandLine::parse()).await,
     }
 }

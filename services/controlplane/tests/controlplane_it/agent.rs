@@ -26,8 +26,10 @@ use tokio::{
     sync::oneshot,
 };
 
-use crate::users::{as_user, token_of};
-use crate::world::{Answer, World, command};
+use crate::{
+    users::{as_user, token_of},
+    world::{Answer, World, command},
+};
 
 type Calls = Arc<Mutex<Vec<Value>>>;
 
@@ -261,7 +263,7 @@ impl Office {
         let context: Value = serde_json::from_str(&self.world.file("context.json")).unwrap();
         let token = &context["identities"]["submitter"]["token"];
         let mut agent = Agent {
-            http: controlplane::api::client().unwrap(),
+            http: client::api::client().unwrap(),
             url: format!("{}/mcp?wait={wait_s}", context["url"].as_str().unwrap()),
             token: token.as_str().unwrap().to_owned(),
             session: None,

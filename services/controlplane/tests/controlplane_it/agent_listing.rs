@@ -1,6 +1,6 @@
 //! Names and schemas of tools, as agents see them.
 
-use controlplane::mcp::{
+use mcp::{
     catalogue::{qualified, skill_of},
     schema,
 };

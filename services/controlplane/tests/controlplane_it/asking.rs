@@ -1,7 +1,8 @@
 //! Submitting, watching, voting and cancelling: who may do it, and the exit codes.
 
+use client::votes::seen_in;
 use contracts::{canonical::Digest, facts::facts_digest, operations::trace::TraceEntry};
-use controlplane::vote::{named, seen_in};
+use controlplane::output::execution::named;
 use serde_json::json;
 use testkit::process::Process;
 use tokio::task::spawn_blocking;

@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
+use client::context::{BrokerUser, Context, Identity};
 use contracts::{
     event::{EventName, Service},
     ids::{ExecutionId, PrincipalId, WorkspaceId},
@@ -10,17 +11,13 @@ use contracts::{
     registry::OperationName,
     subject::AggregateId,
 };
-use controlplane::{
-    context::{BrokerUser, Context, Identity},
-    install::password_file,
-    log,
-};
 use journal::{
     Journal,
     history::Read,
     permissions::{CALLER_INBOX_PREFIX, caller_name, caller_subject},
     tail::Scope,
 };
+use ops::users::password_file;
 use serde_json::{Value, json};
 use testkit::guest::Guest;
 
@@ -167,13 +164,13 @@ impl Doors {
         for (workspace, context) in &contexts {
             context.write(&context_of(&world, workspace)).unwrap();
         }
-        let journal = log::open(&context).await.unwrap();
+        let journal = ops::log::open(&context).await.unwrap();
         Self {
             world,
             context,
             journal,
             people,
-            http: controlplane::api::client().unwrap(),
+            http: client::api::client().unwrap(),
         }
     }
 

@@ -3,7 +3,12 @@
 use std::fs;
 
 use contracts::time::Timestamp;
-use controlplane::doctor::{
+use journal::{
+    jetstream::{Described, Server},
+    layout::StreamCount,
+    permissions::Permissions,
+};
+use ops::doctor::{
     addresses::{self, Clock, Probe, Reply},
     broker::{self, Broker, Seen},
     certificates::{self, Certificate, Shown},
@@ -13,11 +18,6 @@ use controlplane::doctor::{
     people::{self, People, Policy},
     permissions::{self, KnownRights, User},
     workers,
-};
-use journal::{
-    jetstream::{Described, Server},
-    layout::StreamCount,
-    permissions::Permissions,
 };
 use serde_json::Value;
 use testkit::nats::{NatsServer, ServerOptions};

@@ -5,11 +5,9 @@ use std::{convert::Infallible, net::SocketAddr};
 use axum::{
     Json, Router, body::Body, extract::Request, http::HeaderMap, response::Response, routing::post,
 };
-use controlplane::{
-    mcp::door::Door,
-    up::gateway::{self, Behind},
-};
 use edge::session::codes::Codes;
+use local::up::gateway::{self, Behind};
+use mcp::http::Door;
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, sync::mpsc};

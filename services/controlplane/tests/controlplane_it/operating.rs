@@ -1,6 +1,7 @@
 //! Operators at work: many executions at once, what one waits for, incidents, and the state of the
 //! services.
 
+use client::context::Context;
 use contracts::{
     event::Service,
     events::{RULES, host::IncidentRaised},
@@ -9,7 +10,6 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use controlplane::context::Context;
 use journal::{
     Journal as _,
     jetstream::{ConnectOptions, JetStreamJournal},

@@ -2,9 +2,10 @@
 
 use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt as _, path::Path};
 
-use crate::world::{STOP_WITHIN, World, command, kill9, processes_of, type_in};
-use controlplane::up::directory::Directory;
+use local::up::directory::Directory;
 use testkit::process::Process;
+
+use crate::world::{STOP_WITHIN, World, command, kill9, processes_of, type_in};
 
 const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
 

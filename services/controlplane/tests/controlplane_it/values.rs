@@ -278,7 +278,7 @@ async fn long_decimals_and_the_order_of_fields_are_kept() {
     let call = format!(
         r#"{{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{{"name":"kit__echo","arguments":{inputs}}}}}"#
     );
-    let request = controlplane::api::client()
+    let request = client::api::client()
         .unwrap()
         .post(format!("{}/mcp", context["url"].as_str().unwrap()))
         .bearer_auth(

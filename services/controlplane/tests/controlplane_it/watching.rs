@@ -306,7 +306,7 @@ async fn calls_are_counted_for_as_long_as_their_worker_is_away() {
 /// The metrics of all services.
 async fn scraped(world: &World) -> String {
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let client = controlplane::api::client().unwrap();
+    let client = client::api::client().unwrap();
     let groups: Value = serde_json::from_str(&world.file("run/prometheus.json")).unwrap();
     let mut all = String::new();
     for group in groups.as_array().unwrap() {

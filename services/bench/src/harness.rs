@@ -1,0 +1,390 @@
+//! `bench`: measures the cost of an execution on this machine. The same run also measures a baseline (the floor):
+//! the same broker messages without any service logic. Every figure can therefore be read as a ratio.
+//!
+//! The regular services run on a dedicated broker. The only concession to the benchmark is that submissions go
+//! directly to intake. They bypass the gateway of `up`, which is only a stand-in for a cluster's ingress.
+//!
+//! The `bench` crate implements the baseline and the statistics. This module starts the processes under test.
+//!
+//! * [`conditions`]: the command-line options of a benchmark
+//! * [`load`]: submits executions at a fixed concurrency or rate and tracks each to completion
+//! * [`bare`], [`worker`]: the baseline processes and the worker
+//! * [`cluster`]: a three-server broker
+//! * [`compare`]: compares two reports
+
+mod bare;
+mod cluster;
+mod compare;
+mod conditions;
+mod load;
+mod worker;
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use client::{
+    api::{Api, Over},
+    context::{Context, Identity, NatsTls},
+    failure::Failure,
+    secrets::{random_text, write_private},
+};
+use contracts::{
+    event::Service,
+    facts::ActorType,
+    ids::{PrincipalId, WorkspaceId},
+    registry::Role,
+};
+use edge::principals::{Credential, Document, token_hash};
+use journal::{jetstream::JetStreamJournal, permissions::caller_name};
+use local::up::{self, Plane, child::Children, directory::Directory, ground::Ground};
+use ops::{
+    install::Survives,
+    users::{Passwords, WORKER},
+};
+use terminal::{listener::Encryption, screen::Screen, session::Global, stop::Stop};
+
+use self::{
+    cluster::Servers,
+    conditions::Conditions,
+    load::{Load, Pace},
+};
+use crate::{
+    pattern::{ConsumerState, Pattern, PatternEvent},
+    plan::{self, Through},
+    process::{self, PartArgs},
+    report::{self, Machine, Measured, Report, Round},
+    timings::LogSize,
+    usage::Usage,
+    worker::{self as worker_process, WorkerArgs},
+};
+
+#[derive(Debug, clap::Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    run: Run,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Measure only the baseline: the same broker traffic without the services
+    Floor(Box<OnlyFloor>),
+    /// Compare two reports written by `bench --json`
+    Compare { before: PathBuf, after: PathBuf },
+    /// Run one of the baseline processes
+    #[command(hide = true)]
+    Part(PartArgs),
+    /// Run the worker that serves the benchmark skill
+    #[command(hide = true)]
+    Worker(WorkerArgs),
+}
+
+#[derive(Debug, Clone, clap::Args)]
+struct Run {
+    #[command(flatten)]
+    conditions: Conditions,
+    /// Submit this many executions per second, regardless of latency, instead of using a fixed concurrency
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=100_000))]
+    rate: Option<u32>,
+    /// Run executions until the log contains this many events before measuring
+    #[arg(long, value_name = "EVENTS", default_value_t = 0)]
+    prefill: u64,
+    /// Skip the baseline measurement
+    #[arg(long)]
+    no_floor: bool,
+    /// Set only by `bench floor`. Otherwise consumer state is on disk, as it is for the services.
+    #[arg(skip)]
+    consumer_state: Option<ConsumerState>,
+}
+
+impl Run {
+    /// Returns the baseline traffic pattern for executions with these events, under the same conditions.
+    fn pattern(&self, events: Vec<PatternEvent>) -> Pattern {
+        let conditions = &self.conditions;
+        Pattern {
+            streams: conditions.streams.get(),
+            calls: conditions.through == Through::Nats,
+            grouped: matches!(conditions.durability, Survives::Disk),
+            state_in_memory: matches!(self.consumer_state, Some(ConsumerState::Memory)),
+            events,
+        }
+    }
+
+    /// Returns the conditions in the form used by the report.
+    fn reported(&self, over: Over, at_first: LogSize) -> report::Conditions {
+        let conditions = &self.conditions;
+        let machine = Machine::now();
+        report::Conditions {
+            executions: conditions.executions,
+            concurrency: self.rate.is_none().then_some(conditions.concurrency),
+            rate: self.rate,
+            plan: conditions.plan,
+            size: conditions.size,
+            through: conditions.through,
+            over: match over {
+                Over::Http => "http".to_owned(),
+                Over::Nats => "nats".to_owned(),
+            },
+            durability: conditions.durability.as_str().to_owned(),
+            servers: conditions.servers.number(),
+            streams: conditions.streams.get(),
+            consumer_state: self.consumer_state,
+            events_before: at_first.events,
+            cores: machine.cores,
+            machine_load: machine.load,
+            build: machine.build,
+        }
+    }
+}
+
+#[derive(Debug, Clone, clap::Args)]
+struct OnlyFloor {
+    #[command(flatten)]
+    conditions: Conditions,
+    /// Where the broker stores consumer acknowledgments
+    #[arg(long, value_enum, default_value_t = ConsumerState::File)]
+    consumer_state: ConsumerState,
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let (run, only_floor) = match args.command {
+        None => (args.run, false),
+        Some(Command::Floor(only)) => (
+            Run {
+                conditions: only.conditions,
+                rate: None,
+                prefill: 0,
+                no_floor: false,
+                consumer_state: Some(only.consumer_state),
+            },
+            true,
+        ),
+        Some(Command::Compare { before, after }) => {
+            return compare::run(&before, &after, global.screen());
+        }
+        Some(Command::Part(args)) => return Ok(process::run(args).await?),
+        Some(Command::Worker(args)) => return Ok(worker_process::run(args, WORKER).await?),
+    };
+    let stop = Stop::on_signals()?;
+    // Always use a new directory that is removed afterwards, never an existing control plane's.
+    let mut temporary = tempfile::Builder::new();
+    let temporary = temporary.prefix("control-plane-bench-");
+    let temporary = match &run.conditions.data {
+        Some(data) => fs::create_dir_all(data).and_then(|()| temporary.tempdir_in(data)),
+        None => temporary.tempdir(),
+    };
+    let temporary = temporary.context("cannot create a temporary directory")?;
+    let directory = Directory::open(&temporary.path().join("data"))?;
+    let mut stage = Stage {
+        screen: global.screen(),
+        directory,
+        plane: Children::new(global.screen().aside(), stop.hurry()),
+        bare: Children::new(global.screen().aside(), stop.hurry()),
+    };
+    let measured = stop
+        .unless(Box::pin(stage.measure(&run, only_floor, global.over())))
+        .await;
+    stage.finish().await;
+    let report = measured?;
+    global.screen().answer(&report, || report.to_string());
+    Ok(())
+}
+
+/// The directory and child processes of a benchmark run.
+struct Stage {
+    screen: Screen,
+    directory: Directory,
+    plane: Children,
+    bare: Children,
+}
+
+impl Stage {
+    async fn measure(
+        &mut self,
+        run: &Run,
+        only_floor: bool,
+        over: Over,
+    ) -> Result<Report, Failure> {
+        let conditions = &run.conditions;
+        let screen = self.screen.aside();
+        let submitters = self.submitters()?;
+        let plane = Box::pin(self.bring_up(conditions)).await?;
+        if conditions.through == Through::Nats {
+            worker::start(&self.directory, &plane, &mut self.plane).await?;
+        }
+        let context = beside_the_gateway(&plane);
+        let mut load = Load::new(
+            submitters
+                .iter()
+                .map(|identity| Api::of(&context, identity, over))
+                .collect::<Result<_, _>>()?,
+            JetStreamJournal::connect(&ops::log::reader(&plane.context)?)
+                .await
+                .map_err(ops::log::refused)?,
+            plan::body(
+                &context.workspace,
+                conditions.size,
+                conditions.plan,
+                conditions.through,
+            ),
+        )
+        .await?;
+        let at_once = Pace::AtOnce(conditions.concurrency as usize);
+        screen.note("warm-up", &format!("{} executions", conditions.warm_up));
+        let warm_up = conditions.warm_up.max(1) as usize;
+        load.run(warm_up, at_once).await?;
+        self.prefill(&mut load, run.prefill).await?;
+        let stored = load.stored().await?;
+        let mut report = Report::new(run.reported(over, stored), stored);
+        let mut bare = if run.no_floor {
+            None
+        } else {
+            let pattern = run.pattern(load.pattern().await?);
+            let bare = bare::start(&self.directory, conditions, &pattern, &mut self.bare).await?;
+            Some(bare)
+        };
+        if let Some(bare) = &mut bare {
+            bare.generate(warm_up, conditions.concurrency).await?;
+            report.raw_appends_per_second = Some(bare.append_only().await?);
+        }
+        let of_one = conditions.executions.div_ceil(conditions.rounds);
+        let pace = run.rate.map_or(at_once, Pace::ASecond);
+        for number in 1..=conditions.rounds {
+            screen.note("round", &format!("{number} of {}", conditions.rounds));
+            let mut round = Round::default();
+            if !only_floor {
+                let before = Usage::now()?;
+                let took = load.run(of_one as usize, pace).await?;
+                load.caught_up().await?;
+                round.services = Some(Measured::of(&took, &before, &Usage::now()?));
+            }
+            if let Some(bare) = &mut bare {
+                let before = Usage::now()?;
+                let took = bare
+                    .generate(of_one as usize, conditions.concurrency)
+                    .await?;
+                round.floor = Some(Measured::of(&took, &before, &Usage::now()?));
+            }
+            report.rounds.push(round);
+        }
+        report.settle(load.stored().await?, &Usage::now()?);
+        Ok(report)
+    }
+
+    async fn bring_up(&mut self, conditions: &Conditions) -> Result<Plane, Failure> {
+        let screen = self.screen.aside();
+        let args = up_args(conditions, self.directory.root())?;
+        match conditions.servers {
+            Servers::One => up::start(&self.directory, &args, screen, &mut self.plane).await,
+            Servers::Three => {
+                let ground = Ground::settle(&self.directory, &args, screen).await?;
+                let broker = cluster::start(&ground, &mut self.plane).await?;
+                up::start_on(ground, broker, &mut self.plane).await
+            }
+        }
+    }
+
+    /// Fills the log by running executions, which is the only way to get a consistent log.
+    async fn prefill(&self, load: &mut Load, events: u64) -> Result<(), Failure> {
+        const AT_ONCE: usize = 64;
+        const SLICE: u64 = 30_000;
+        let screen = self.screen.aside();
+        loop {
+            let stored = load.stored().await?;
+            if stored.events >= events {
+                break;
+            }
+            let of_one = load.events_of_one().await?;
+            let missing = (events - stored.events).min(SLICE).div_ceil(of_one);
+            let number = usize::try_from(missing).unwrap_or(usize::MAX);
+            load.run(number, Pace::AtOnce(AT_ONCE)).await?;
+            screen.note("prefill", &format!("{} of {events} events", stored.events));
+        }
+        load.caught_up().await
+    }
+
+    /// Creates several principals, because requests are rate-limited per principal.
+    fn submitters(&self) -> Result<Vec<Identity>, Failure> {
+        const SUBMITTERS: usize = 8;
+        let workspace = workspace()?;
+        let passwords = Passwords(self.directory.secrets());
+        let mut document = Document::default();
+        let mut submitters = Vec::new();
+        for number in 1..=SUBMITTERS {
+            let id: PrincipalId = format!("bench-{number}")
+                .parse()
+                .map_err(anyhow::Error::new)?;
+            let token = random_text();
+            document.principals.push(Credential {
+                id: id.clone(),
+                kind: ActorType::Service,
+                workspace: workspace.clone(),
+                roles: [Role::Submitter].into(),
+                grants: BTreeSet::new(),
+                token_hash: token_hash(&token),
+                not_after: None,
+            });
+            submitters.push(Identity {
+                broker: Some(up::broker_user(&caller_name(&workspace, &id), &passwords)),
+                id,
+                token,
+            });
+        }
+        let bytes = serde_json::to_vec_pretty(&document).map_err(anyhow::Error::new)?;
+        write_private(&self.directory.principals(), &bytes)
+            .context("cannot write the principals file")?;
+        Ok(submitters)
+    }
+
+    async fn finish(self) {
+        self.bare.stop().await;
+        up::finish(&self.directory, self.screen.aside(), self.plane).await;
+    }
+}
+
+fn workspace() -> Result<WorkspaceId, Failure> {
+    Ok("bench".parse().map_err(anyhow::Error::new)?)
+}
+
+fn up_args(conditions: &Conditions, data: &Path) -> Result<up::Args, Failure> {
+    Ok(up::Args {
+        data: data.to_owned(),
+        nats_url: None,
+        nats_tls: NatsTls::default(),
+        nats_passwords: None,
+        nats_server: conditions.nats_server.clone(),
+        streams: Some(conditions.streams),
+        durability: Some(conditions.durability),
+        listen: Some(up::ANY_ADDRESS),
+        encryption: Encryption::default(),
+        tls_ca: None,
+        workspace: Some(workspace()?),
+        bridges: Vec::new(),
+        serves: vec![plan::ENTRY_POINT.to_owned()],
+        republish: None,
+        notices: None,
+        console_url: None,
+        trust: Vec::new(),
+    })
+}
+
+/// Returns a context that addresses the services directly. The gateway runs in this process, which also generates
+/// the load.
+fn beside_the_gateway(plane: &Plane) -> Context {
+    let at = |service: Service| {
+        let metrics = plane.metrics.get(&service)?;
+        Some(metrics.trim_end_matches("/metrics").to_owned())
+    };
+    let mut context = plane.context.clone();
+    if let Some(intake) = at(Service::Intake) {
+        context.url = intake;
+    }
+    context.queries_url = at(Service::Projector);
+    context
+}

@@ -1,0 +1,62 @@
+//! The worker process used by the benchmark.
+
+use client::{
+    api::{Api, Over},
+    calls,
+    failure::Failure,
+};
+use contracts::manifest::SkillManifest;
+use local::up::{
+    Plane,
+    bootstrap::PUBLISHER,
+    child::{Children, Recipe},
+    directory::Directory,
+    sign::Sign,
+};
+use ops::{
+    keys::{self, DEVELOPMENT},
+    users::WORKER,
+};
+use skills::signature::Validity;
+use tokio::process::Command;
+
+use crate::{
+    plan::{artifact, manifest},
+    worker::READY,
+};
+
+/// Starts the worker as a child process, and installs its skill.
+pub async fn start(
+    directory: &Directory,
+    plane: &Plane,
+    children: &mut Children,
+) -> Result<(), Failure> {
+    let context = &plane.context;
+    let (url, workspace) = (context.nats_url.clone(), context.workspace.to_string());
+    let Some(user) = context.worker.clone() else {
+        return Err(Failure::Unsuccessful(
+            "the broker has no worker user".to_owned(),
+        ));
+    };
+    let recipe = Recipe {
+        name: WORKER.to_owned(),
+        log: directory.log(WORKER),
+        sign: Sign::Logged(READY),
+        command: Box::new(move || {
+            let mut command = Command::new(std::env::current_exe().unwrap_or_default());
+            command
+                .args(["bench", "worker", "--url", &url, "--workspace", &workspace])
+                .arg("--password-file")
+                .arg(&user.password_file);
+            command
+        }),
+    };
+    children.start_other(recipe).ready().await?;
+    let manifest = manifest(PUBLISHER, DEVELOPMENT);
+    let manifest: SkillManifest = serde_json::from_value(manifest).map_err(anyhow::Error::new)?;
+    let key = directory.keys().join(format!("{PUBLISHER}.pem"));
+    let signed = keys::signed(&manifest, &key, Validity::default())?;
+    let admin = Api::new(context, "admin", Over::Http)?;
+    calls::install_skill(&admin, signed, artifact()).await?;
+    Ok(())
+}

@@ -1,0 +1,123 @@
+//! Argument parsers that several commands share.
+
+use client::failure::Failure;
+use contracts::{canonical::reading::Reader, plan::Status, time::Timestamp};
+use host::clock::{Ambient as _, System};
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value, json};
+use terminal::input::InputText;
+
+pub const STATUSES: &str = "use received, awaiting_draft, drafted, compiled, verified, running, \
+                        blocked, paused, stopping, completed, failed, rejected or corrupt";
+
+pub fn word<T: DeserializeOwned>(text: &str, known: &str) -> Result<T, String> {
+    serde_json::from_value(json!(text)).map_err(|_| known.to_owned())
+}
+
+pub fn status(text: &str) -> Result<Status, String> {
+    word(text, STATUSES)
+}
+
+/// Parses a timestamp, or a relative time in the past such as `24h`.
+pub fn instant(text: &str) -> Result<Timestamp, String> {
+    ago(text, System.now())
+        .or_else(|| text.parse().ok())
+        .ok_or_else(|| {
+            "use a timestamp such as 2026-01-31T09:00:00Z, or a relative time such as 90m, 24h or 7d"
+                .to_owned()
+        })
+}
+
+/// Parses a positive duration into milliseconds.
+pub fn milliseconds(text: &str) -> Result<u64, String> {
+    let length = length(text).filter(|ms| *ms > 0);
+    let length = length.and_then(|ms| u64::try_from(ms).ok());
+    length.ok_or_else(|| "use a duration such as 30s, 90m, 24h or 7d".to_owned())
+}
+
+pub fn ago(text: &str, now: Timestamp) -> Option<Timestamp> {
+    let ms = length(text).filter(|ms| *ms >= 0)?;
+    Some(Timestamp::from_millis(now.as_millis().saturating_sub(ms)))
+}
+
+pub fn length(text: &str) -> Option<i64> {
+    let unit = text.chars().last()?;
+    let number: i64 = text.strip_suffix(unit)?.parse().ok()?;
+    let seconds = match unit {
+        's' => 1,
+        'm' => 60,
+        'h' => 3600,
+        'd' => 24 * 3600,
+        _ => return None,
+    };
+    number.checked_mul(seconds)?.checked_mul(1000)
+}
+
+/// Options that specify how the intent is planned.
+#[derive(Debug, clap::Args)]
+pub struct Planned {
+    /// Playbook parameter: `name=text` for a string, or `name:=JSON` for other types
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = parameter)]
+    params: Vec<(String, Value)>,
+    /// Use this playbook regardless of the intent's text
+    #[arg(long, value_name = "NAME")]
+    playbook: Option<String>,
+    /// Plan draft: a file, `-` for standard input, or inline JSON
+    #[arg(long, value_name = "FILE|JSON")]
+    draft: Option<String>,
+}
+
+impl Planned {
+    /// Adds the draft, the playbook and its parameters to a request.
+    pub fn put_into(&self, body: &mut Map<String, Value>) -> Result<(), Failure> {
+        if let Some(draft) = &self.draft {
+            let draft = InputText::argument(draft, "--draft")?.object()?;
+            body.insert("draft".to_owned(), Value::Object(draft));
+        }
+        if self.playbook.is_some() || !self.params.is_empty() {
+            let metadata = body.entry("metadata").or_insert_with(|| json!({}));
+            let Value::Object(metadata) = metadata else {
+                return Err(Failure::Usage(
+                    "`metadata` in the file is not an object".to_owned(),
+                ));
+            };
+            if let Some(playbook) = &self.playbook {
+                metadata.insert("playbook".to_owned(), json!(playbook));
+            }
+            let params = metadata.entry("params").or_insert_with(|| json!({}));
+            if let Value::Object(params) = params {
+                params.extend(self.params.iter().cloned());
+            }
+        }
+        Ok(())
+    }
+}
+
+pub fn words(text: &str) -> Result<String, String> {
+    if text.trim().is_empty() {
+        return Err("the intent's text must not be empty".to_owned());
+    }
+    Ok(text.to_owned())
+}
+
+pub fn parameter(text: &str) -> Result<(String, Value), String> {
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| !name.is_empty())
+        .ok_or_else(|| "use `name=text` or `name:=JSON`".to_owned())?;
+    match name.strip_suffix(':') {
+        Some(name) => match Reader::LARGE_INPUT.value(value.as_bytes()) {
+            Ok(value) => Ok((name.to_owned(), value)),
+            Err(error) => Err(format!("cannot parse `{value}`: {error}")),
+        },
+        None => Ok((name.to_owned(), json!(value))),
+    }
+}
+
+/// Parses a reason, which must not be empty.
+pub fn said(text: &str) -> Result<String, String> {
+    match text.trim() {
+        "" => Err("the text must not be empty".to_owned()),
+        text => Ok(text.to_owned()),
+    }
+}

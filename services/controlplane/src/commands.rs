@@ -1,0 +1,235 @@
+//! Defines the command line and dispatches each command to its module.
+
+pub mod approvals;
+pub mod ask;
+pub mod backup;
+pub mod bench;
+pub mod bridge;
+pub mod doctor;
+pub mod events;
+pub mod evidence;
+pub mod execution;
+pub mod hold;
+pub mod inbox;
+pub mod incident;
+pub mod install;
+pub mod intent;
+pub mod login;
+pub mod mcp;
+pub mod notice;
+pub mod policy;
+pub mod replay;
+pub mod restore;
+pub mod schedule;
+pub mod service;
+pub mod skill;
+pub mod trace;
+pub mod up;
+pub mod user;
+
+use std::process::ExitCode;
+
+use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
+use clap_complete::Shell;
+use client::failure::{EXIT_CODES, Failure};
+use contracts::{
+    bundle::Bundle,
+    draft::Draft,
+    manifest::SkillManifest,
+    registry::{asyncapi, catalogue, openapi},
+};
+use local::demo;
+use terminal::{
+    screen::{put, unwritten},
+    session::Global,
+};
+
+/// Govern the actions of AI agents and people: compile intents into plans, check them against policy, collect
+/// approvals, run them, and keep an audit trail.
+#[derive(Debug, Parser)]
+#[command(
+    name = "controlplane",
+    version,
+    disable_help_subcommand = true,
+    after_help = EXIT_CODES
+)]
+pub struct CommandLine {
+    #[command(flatten)]
+    global: Global,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run a complete control plane on this machine until Ctrl-C
+    Up(local::up::Args),
+    /// Run a demo with a control plane, a worker and six example intents
+    Demo(demo::Args),
+    /// Benchmark executions on this machine
+    Bench(Box<bench::Args>),
+    /// Submit intents
+    #[command(subcommand)]
+    Intent(intent::Command),
+    /// Inspect, approve, reject and cancel executions
+    #[command(subcommand)]
+    Execution(execution::Command),
+    /// List pending approvals and show which ones you can vote on
+    Approvals(approvals::Args),
+    /// Show the event history of an execution
+    #[command(subcommand)]
+    Trace(trace::Command),
+    /// Replay the log and report decisions that differ
+    Replay(replay::Args),
+    /// Export and verify evidence that the log has not been altered
+    #[command(subcommand)]
+    Evidence(evidence::Command),
+    /// Read stored events and follow new ones
+    #[command(subcommand)]
+    Events(events::Events),
+    /// Manage incidents that need an operator's attention
+    #[command(subcommand)]
+    Incident(incident::Command),
+    /// Pause and resume new work for a skill, publisher, actor or workspace
+    #[command(subcommand)]
+    Hold(hold::Command),
+    /// Manage schedules that submit intents at set times
+    #[command(subcommand)]
+    Schedule(schedule::Command),
+    /// Inspect messages that intake rejected
+    #[command(subcommand)]
+    Inbox(inbox::Command),
+    /// Manage policies
+    #[command(subcommand)]
+    Policy(policy::Command),
+    /// Manage notifications about pending approvals and failures
+    #[command(subcommand)]
+    Notice(notice::Command),
+    /// Manage skills and their publishers
+    #[command(subcommand)]
+    Skill(skill::Command),
+    /// Serve skills by calling existing MCP servers and HTTP APIs
+    #[command(subcommand)]
+    Bridge(bridge::Command),
+    /// Expose installed skills to agents over the Model Context Protocol
+    Mcp(mcp::Args),
+    /// Call any API operation by name with JSON input
+    Ask(ask::Args),
+    /// Manage users and their permissions
+    #[command(subcommand)]
+    User(user::Command),
+    /// Save a control plane's address and token as a named context
+    Login(login::Login),
+    /// Manage the contexts saved by `login`
+    #[command(subcommand)]
+    Context(login::Command),
+    /// Create the JetStream streams; no other command creates them
+    Install(install::Args),
+    /// Print a nats-server configuration with least-privilege permissions for each service
+    BrokerConfig(install::BrokerConfigArgs),
+    /// Diagnose problems with a control plane and suggest fixes
+    Doctor(Box<ops::doctor::setup::Args>),
+    /// Back up the log and related data while the control plane is running
+    Backup(Box<backup::Args>),
+    /// Restore a control plane from a backup
+    Restore(Box<restore::Args>),
+    /// Run a single service in this process
+    #[command(subcommand)]
+    Service(service::Command),
+    /// Print an API contract or schema, including those served at `/openapi.json`, `/asyncapi.json` and
+    /// `/v1/capabilities`
+    Contracts { document: Document },
+    /// Print a shell completion script
+    Completion { shell: Shell },
+}
+
+/// The published API documents.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Document {
+    /// OpenAPI description of the HTTP operations
+    Openapi,
+    /// AsyncAPI description of the NATS operations, intents, events and skill calls
+    Asyncapi,
+    /// Capabilities, operations and events, with their versions
+    Capabilities,
+    /// JSON Schema of a plan draft
+    Draft,
+    /// JSON Schema of a skill manifest
+    Manifest,
+    /// JSON Schema of a policy bundle
+    Bundle,
+}
+
+/// Runs one command, reports any error, and returns the exit code.
+pub async fn run(line: CommandLine) -> ExitCode {
+    // This fails only if a provider is already installed.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let CommandLine { global, command } = line;
+    match Box::pin(carry_out(command, &global)).await {
+        Ok(code) => match unwritten() {
+            None => code,
+            Some(error) => {
+                eprintln!("error: cannot write the output: {error}");
+                ExitCode::FAILURE
+            }
+        },
+        Err(failure) => {
+            global.screen().failure(&failure);
+            failure.exit_code()
+        }
+    }
+}
+
+async fn carry_out(command: Command, global: &Global) -> Result<ExitCode, Failure> {
+    match command {
+        Command::Up(args) => Box::pin(up::run(args, global)).await?,
+        Command::Bench(args) => Box::pin(bench::run(*args, global)).await?,
+        Command::Demo(args) => Box::pin(demo::run(args, global)).await?,
+        Command::Replay(args) => return replay::run(args, global).await,
+        Command::Evidence(command) => return evidence::run(command, global).await,
+        Command::Events(command) => events::events(command, global).await?,
+        Command::Incident(command) => incident::run(command, global).await?,
+        Command::Hold(command) => hold::run(command, global).await?,
+        Command::Schedule(command) => schedule::run(command, global).await?,
+        Command::Inbox(command) => inbox::run(command, global).await?,
+        Command::Intent(command) => intent::run(command, global).await?,
+        Command::Execution(command) => execution::run(command, global).await?,
+        Command::Approvals(args) => approvals::run(args, global).await?,
+        Command::Trace(command) => trace::run(command, global).await?,
+        Command::Policy(command) => policy::run(command, global).await?,
+        Command::Notice(command) => notice::run(command, global).await?,
+        Command::Skill(command) => skill::run(command, global).await?,
+        Command::Bridge(command) => bridge::run(command, global).await?,
+        Command::Mcp(args) => Box::pin(mcp::run(args, global)).await?,
+        Command::Ask(args) => ask::run(args, global).await?,
+        Command::Login(args) => login::login(args, global).await?,
+        Command::Context(command) => login::run(command, global)?,
+        Command::User(command) => user::run(command, global)?,
+        Command::Install(args) => install::run(args, global).await?,
+        Command::BrokerConfig(args) => install::broker_config(&args)?,
+        Command::Doctor(args) => return doctor::run(*args, global).await,
+        Command::Backup(args) => backup::run(*args, global).await?,
+        Command::Restore(args) => Box::pin(restore::run(*args, global)).await?,
+        Command::Service(command) => return service::become_one(command),
+        Command::Contracts { document } => {
+            let document = match document {
+                Document::Openapi => openapi::document(),
+                Document::Asyncapi => asyncapi::document(),
+                Document::Capabilities => catalogue::document(),
+                Document::Draft => Draft::schema(),
+                Document::Manifest => SkillManifest::complete_schema(),
+                Document::Bundle => Bundle::schema(),
+            };
+            put(&format!("{document:#}"));
+        }
+        Command::Completion { shell } => complete(shell),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn complete(shell: Shell) {
+    let mut command = CommandLine::command();
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut command, "controlplane", &mut script);
+    put(String::from_utf8_lossy(&script).trim_end());
+}

@@ -1,0 +1,106 @@
+//! `approvals`: lists pending approvals with the details that an approver needs to decide.
+
+use client::failure::Failure;
+use contracts::{
+    ids::ExecutionId,
+    operations::approval::{ApprovalSummary, ListInput, ListOutput},
+    position::Positions,
+    registry::OperationName,
+    time::Timestamp,
+};
+use host::clock::{Ambient as _, System};
+use terminal::{
+    screen::{Screen, plain, spaced},
+    session::{Global, Session},
+};
+
+use crate::output::approval::{PAGE, weighed};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// List only the approvals of this execution
+    #[arg(long, value_name = "EXECUTION")]
+    execution: Option<ExecutionId>,
+    /// Include approvals that are waiting for other approvers
+    #[arg(long)]
+    all: bool,
+    /// Return data at least as recent as this log position, taken from an earlier response
+    #[arg(long, value_name = "POSITION")]
+    at_least: Option<Positions>,
+}
+
+/// Prints all approvals, page by page. With `--json`, each page is one line.
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let session = global.session("approver")?;
+    let mut input = ListInput {
+        all: Some(args.all),
+        execution_id: args.execution,
+        limit: Some(PAGE),
+        cursor: None,
+        at_least: args.at_least,
+    };
+    loop {
+        let asked = session.api.ask(OperationName::ApprovalList, &input);
+        let output: ListOutput = asked.await?;
+        session.screen.answer(&output, || told(&session, &output));
+        let Some(next) = output.next_cursor else {
+            return Ok(());
+        };
+        input.cursor = Some(next);
+        input.at_least = output.position;
+    }
+}
+
+fn told(session: &Session, output: &ListOutput) -> String {
+    let screen = session.screen;
+    if output.items.is_empty() {
+        return screen.faint("no pending approvals");
+    }
+    let now = System.now();
+    let items = output.items.iter().map(|item| shown(screen, item, now));
+    let vote = format!("{} execution approve <execution> <step>", session.typed);
+    let all: Vec<String> = items.chain([screen.faint(&vote)]).collect();
+    all.join("\n\n")
+}
+
+/// Formats a pending approval with all of its details.
+pub fn shown(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> String {
+    let id = screen.bold(&item.execution_id.to_string());
+    let mut lines = vec![format!("{id} {}", plain(item.step_id.as_str()))];
+    let mut say = |topic: &str, text: String| lines.push(screen.told(topic, &text));
+    if let Some(text) = &item.text {
+        say("request", text.clone());
+    }
+    if let Some(actor) = &item.actor_id {
+        say("requester", actor.to_string());
+    }
+    if let (Some(uses), Some(action)) = (&item.uses, &item.action) {
+        let risk = item.risk_tier.as_str();
+        say(
+            "action",
+            format!("{}@{}/{action}, risk {risk}", uses.key, uses.version),
+        );
+    }
+    if let Some(inputs) = &item.inputs {
+        let cut = if item.inputs_are_cut == Some(true) {
+            " (truncated: `execution approve` shows the full inputs)"
+        } else {
+            ""
+        };
+        say("inputs", format!("{}{cut}", spaced(inputs)));
+    }
+    say("reason", item.approval.reason.clone());
+    let (votes, quorum) = (item.approval.votes.len(), item.approval.quorum);
+    let whose = if item.may_vote {
+        ""
+    } else {
+        " (you cannot approve)"
+    };
+    let until = item.approval.expires_at;
+    say(
+        "votes",
+        format!("{votes} of {quorum}{whose}, expires at {until}"),
+    );
+    lines.extend(weighed(screen, item, now));
+    lines.join("\n")
+}

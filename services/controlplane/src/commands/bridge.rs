@@ -1,0 +1,151 @@
+//! `bridge`: serves skills by calling existing tools.
+
+use std::{fs, path::PathBuf};
+
+use bridge::{
+    file::{BridgeFile, Tools, Unusable},
+    serving::Bridge,
+};
+use client::{context::NatsTls, failure::Failure};
+use contracts::ids::WorkspaceId;
+use local::up::bridges::{READY, read};
+use ops::users::WORKER;
+use telemetry::logging::{self, LogFormat};
+use terminal::{session::Global, stop::Stop};
+use worker::{Limits, Tls, Worker};
+
+/// The bridge's log filter. At `info`, the MCP client would log each server's entire self-description.
+const LOGGED: &str = "info,rmcp=warn,async_nats=warn";
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Serve skills by calling the tools of MCP servers
+    Mcp(Box<Args>),
+    /// Serve skills by calling HTTP APIs
+    Http(Box<Args>),
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Bridge files to serve, as written by `skill import`
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Broker URL [default: from the context]
+    #[arg(long, value_name = "URL")]
+    nats_url: Option<String>,
+    /// Broker user that is allowed to serve skills [default: from the context]
+    #[arg(long, value_name = "NAME", requires = "nats_password_file")]
+    nats_user: Option<String>,
+    /// File that contains the user's password or NATS JWT credentials (`.creds`)
+    #[arg(long, value_name = "FILE")]
+    nats_password_file: Option<PathBuf>,
+    #[command(flatten)]
+    nats_tls: NatsTls,
+    /// Workspace whose skills to serve [default: from the context]
+    #[arg(long)]
+    workspace: Option<WorkspaceId>,
+}
+
+/// The broker connection settings and workspace of a bridge.
+struct Place {
+    url: String,
+    user: String,
+    password: String,
+    tls: Tls,
+    workspace: WorkspaceId,
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+    let (args, is_wanted): (_, fn(&Tools) -> bool) = match command {
+        Command::Mcp(args) => (args, |tools| matches!(tools, Tools::Mcp(_))),
+        Command::Http(args) => (args, |tools| matches!(tools, Tools::Http(_))),
+    };
+    let mut files = Vec::new();
+    for path in &args.files {
+        let file = read(path)?;
+        if let Some(other) = file.skills.iter().find(|skill| !is_wanted(&skill.tools)) {
+            return Err(Failure::Usage(format!(
+                "`{}` serves `{}` with a different bridge type: use `bridge mcp` for MCP servers and \
+                 `bridge http` for HTTP APIs",
+                path.display(),
+                other.key
+            )));
+        }
+        files.push(file);
+    }
+    let place = args.place(global)?;
+    serve(files, &place).await
+}
+
+async fn serve(files: Vec<BridgeFile>, place: &Place) -> Result<(), Failure> {
+    let bridge = Bridge::new(files).map_err(|error: Unusable| Failure::Usage(error.to_string()))?;
+    logging::start(LOGGED, LogFormat::Text);
+    let stop = Stop::on_signals()?;
+    let Place {
+        url,
+        user,
+        password,
+        tls,
+        workspace,
+    } = place;
+    let worker = Worker::connect_with(url, user, password, Limits::default(), tls.clone()).await;
+    let worker = worker.map_err(|error| {
+        Failure::unreachable("cannot reach the broker", anyhow::Error::new(error))
+    })?;
+    let skills: Vec<String> = bridge.serves().collect();
+    tracing::info!(skills = skills.join(", "), "{READY}");
+    let served = bridge
+        .serve(&worker, workspace.as_str(), &stop.asked())
+        .await;
+    served.map_err(|error| Failure::Other(anyhow::Error::new(error)))
+}
+
+impl Args {
+    fn place(&self, global: &Global) -> Result<Place, Failure> {
+        let context = match global.context() {
+            Ok(context) => Some(context),
+            Err(_) if self.nats_url.is_some() && self.workspace.is_some() => None,
+            Err(failure) => return Err(failure),
+        };
+        let known = context.as_ref();
+        let url = self
+            .nats_url
+            .clone()
+            .or_else(|| Some(known?.nats_url.clone()));
+        let url = url.filter(|url| !url.is_empty()).ok_or_else(|| {
+            Failure::Usage(
+                "the context has no broker URL: specify one with `--nats-url`".to_owned(),
+            )
+        })?;
+        let own = known.and_then(|context| context.worker.as_ref());
+        let file = self.nats_password_file.as_ref();
+        let file = file.or_else(|| own.map(|worker| &worker.password_file));
+        let password = match file {
+            Some(file) => fs::read_to_string(file).map_err(|error| {
+                Failure::Usage(format!("cannot read `{}`: {error}", file.display()))
+            })?,
+            None => String::new(),
+        };
+        let user = self.nats_user.clone().or_else(|| Some(own?.user.clone()));
+        let tls = if self.nats_tls.is_default() {
+            known.map_or_else(NatsTls::default, |context| context.nats_tls.clone())
+        } else {
+            self.nats_tls.clone()
+        };
+        let tls = tls.options()?;
+        let workspace = self
+            .workspace
+            .clone()
+            .or_else(|| Some(known?.workspace.clone()));
+        Ok(Place {
+            url,
+            user: user.unwrap_or_else(|| WORKER.to_owned()),
+            password: password.trim_end().to_owned(),
+            tls: Tls {
+                ca_file: tls.ca_file,
+                client: tls.client,
+            },
+            workspace: workspace.unwrap_or_else(WorkspaceId::global),
+        })
+    }
+}

@@ -1,0 +1,120 @@
+//! `doctor`: runs the health checks and prints their findings.
+
+use std::process::ExitCode;
+
+use client::failure::Failure;
+use ops::doctor::{
+    addresses, broker, certificates, clocks, disk,
+    finding::{Finding, State},
+    incidents, people, permissions,
+    setup::{Args, Setup},
+    workers,
+};
+use serde::Serialize;
+use terminal::{
+    screen::{Screen, plain},
+    session::Global,
+};
+
+/// The findings of one group of checks.
+#[derive(Debug, Serialize)]
+pub struct Group {
+    about: &'static str,
+    findings: Vec<Finding>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Report {
+    wrong: usize,
+    groups: Vec<Group>,
+}
+
+/// Runs all checks. Exits with 0 if there are no problems, 1 if there are any, and 3 if nothing is reachable.
+pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
+    let setup = Setup::of(args, global)?;
+    let answers = addresses::ask(&setup).await;
+    let broker = broker::visit(&setup).await?;
+    let is_reached = broker.is_reached() || answers.iter().any(addresses::Probe::is_reached);
+    let clocks = clocks::read(&answers, &broker);
+    let mut groups = vec![
+        Group {
+            about: "addresses",
+            findings: addresses::judge(&answers),
+        },
+        Group {
+            about: "certificates",
+            findings: certificates::look(&setup).await,
+        },
+        Group {
+            about: "broker",
+            findings: broker::judge(&broker),
+        },
+    ];
+    if is_reached {
+        groups.extend([
+            Group {
+                about: "permissions",
+                findings: permissions::look(&setup, &broker).await?,
+            },
+            Group {
+                about: "clocks",
+                findings: clocks::judge(&clocks),
+            },
+            Group {
+                about: "disk",
+                findings: disk::look(&setup, &broker),
+            },
+            Group {
+                about: "people",
+                findings: people::look(&setup, &broker, &global.typed()).await?,
+            },
+            Group {
+                about: "workers",
+                findings: workers::look(&setup).await,
+            },
+            Group {
+                about: "incidents",
+                findings: incidents::check(&setup).await.into_iter().collect(),
+            },
+        ]);
+    }
+    groups.retain(|group| !group.findings.is_empty());
+    let findings = groups.iter().flat_map(|group| &group.findings);
+    let wrong = findings.filter(|it| it.state == State::Wrong).count();
+    let report = Report { wrong, groups };
+    let screen = global.screen();
+    screen.answer(&report, || told(screen, &report));
+    Ok(ExitCode::from(match (is_reached, wrong) {
+        (false, _) => 3,
+        (true, 0) => 0,
+        (true, _) => 1,
+    }))
+}
+
+pub fn told(screen: Screen, report: &Report) -> String {
+    let mut lines = Vec::new();
+    for Group { about, findings } in &report.groups {
+        let mut about = *about;
+        for finding in findings {
+            let mark = match finding.state {
+                State::Well => screen.good("ok     "),
+                State::Wrong => screen.alert("FAIL   "),
+                State::Unknown => screen.faint("unknown"),
+            };
+            let topic = screen.bold(&format!("{about:<12}"));
+            lines.push(format!("{topic} {mark} {}", plain(&finding.text)));
+            if let Some(advice) = &finding.advice {
+                lines.push(format!("{:21}fix: {}", "", plain(advice)));
+            }
+            about = "";
+        }
+    }
+    lines.push(match report.wrong {
+        0 => screen.good("no problems found"),
+        wrong => screen.alert(&match wrong {
+            1 => "1 problem found".to_owned(),
+            wrong => format!("{wrong} problems found"),
+        }),
+    });
+    lines.join("\n")
+}

@@ -1,0 +1,81 @@
+//! `events account`: prints the audit report of an execution.
+
+use std::path::PathBuf;
+
+use audit::{
+    account::{Account, Activations},
+    recording::{Execution, Recording},
+};
+use client::failure::Failure;
+use contracts::{
+    ids::{ExecutionId, WorkspaceId},
+    position::StreamId,
+    record::Recorded,
+    subject::AggregateId,
+};
+use journal::{Journal, history::Read};
+use replay::export::{self, Reading};
+use terminal::session::Global;
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Execution ID
+    execution: ExecutionId,
+    /// Read a file written by `events export` or `evidence get` instead of the live log; works offline
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    /// Workspace of the execution [default: from the context, or from the file]
+    #[arg(long)]
+    workspace: Option<WorkspaceId>,
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let (events, activations) = if let Some(file) = &args.from {
+        let recording = Recording::open(file).await?;
+        let workspace = args.workspace.as_ref();
+        let Execution {
+            events,
+            activations,
+            ..
+        } = recording.execution(args.execution, workspace).await?;
+        (events, activations)
+    } else {
+        let context = global.context()?;
+        let workspace = args.workspace.unwrap_or_else(|| context.workspace.clone());
+        let journal = ops::log::open(&context).await?;
+        let aggregate = AggregateId::execution(workspace, args.execution);
+        let read = read(journal.as_ref(), &aggregate).await;
+        journal.close().await;
+        read?
+    };
+    let account = Account::of(activations, &events);
+    let screen = global.screen();
+    screen.answer(&account, || account.lines(screen).join("\n"));
+    Ok(())
+}
+
+async fn read(
+    journal: &dyn Journal,
+    aggregate: &AggregateId,
+) -> Result<(Vec<Recorded>, Activations), Failure> {
+    let unreadable =
+        |error| Failure::unreachable("cannot read the log", export::ExportError::Read(error));
+    let loaded = journal.load(aggregate, Read::Confirmed).await;
+    let events = loaded.map_err(|error| Failure::Undecided(Box::new(error)))?;
+    if events.is_empty() {
+        return Err(Failure::Unsuccessful(format!("`{aggregate}` not found")));
+    }
+    let end = journal.last_sequence(StreamId::Catalogue).await;
+    let end = end.map_err(unreadable)?;
+    let mut activations = Activations::default();
+    let failed = |error| Failure::unreachable("cannot read the log", error);
+    let reading = Reading::begin(journal, StreamId::Catalogue, end).await;
+    let mut reading = reading.map_err(failed)?;
+    while let Some(entries) = reading.next().await.map_err(failed)? {
+        for recorded in entries.iter().flat_map(|entry| entry.recorded.as_ref()) {
+            activations.take(recorded);
+        }
+    }
+    let events = events.into_iter().map(|(_, recorded)| recorded);
+    Ok((events.collect(), activations))
+}

@@ -1,0 +1,199 @@
+//! `evidence checkpoint|get|verify`: lets third parties verify that the log has not been altered.
+//!
+//! * [`verify`]: verifies the output of `get`
+//! * [`shown`]: reads the events in the evidence and identifies altered ones
+
+mod verify;
+
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use anyhow::Context as _;
+use audit::checkpoint::{Keys, opened};
+use client::{failure::Failure, secrets::write_private};
+use contracts::{
+    ids::ExecutionId,
+    operations::evidence::{CheckpointInput, CheckpointOutput, GetInput, GetOutput},
+    registry::OperationName,
+};
+use domain::evidence::{
+    checkpoint::Checkpoint,
+    growth::{self, Break},
+};
+use terminal::{
+    screen::{count, plain, put},
+    session::Global,
+};
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Get a signed checkpoint of the current log
+    Checkpoint {
+        /// Verify that the log extends the checkpoint in this file, then replace it with the new checkpoint
+        #[arg(long, value_name = "FILE")]
+        keep: Option<PathBuf>,
+        #[command(flatten)]
+        keys: Keys,
+    },
+    /// Export an execution's history and everything its decisions were based on, with proofs
+    Get {
+        /// Execution ID
+        execution: ExecutionId,
+        /// File to write the evidence to; defaults to standard output
+        #[arg(long, value_name = "FILE")]
+        output: Option<PathBuf>,
+        /// Include a proof that the log extends the checkpoint in this file, for anyone who saved that checkpoint
+        #[arg(long, value_name = "FILE")]
+        checkpoint: Option<PathBuf>,
+        #[command(flatten)]
+        keys: Keys,
+    },
+    /// Verify the output of `get` and replay its decisions; works offline
+    Verify(verify::Args),
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<ExitCode, Failure> {
+    match command {
+        Command::Checkpoint { keep, keys } => match keep {
+            Some(file) => keep_up(global, &file, &keys).await?,
+            None => show(global, &keys).await?,
+        },
+        Command::Get {
+            execution,
+            output,
+            checkpoint,
+            keys,
+        } => {
+            let kept = checkpoint
+                .map(|file| keys.open(global, &file))
+                .transpose()?;
+            get(global, execution, output, kept).await?;
+        }
+        Command::Verify(args) => return verify::run(args, global).await,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn ask(
+    global: &Global,
+    keys: &Keys,
+    since: Option<&Checkpoint>,
+) -> Result<(Checkpoint, CheckpointOutput), Failure> {
+    let session = global.session("admin")?;
+    let input = CheckpointInput {
+        since: since.map(Checkpoint::positions),
+        at_least: None,
+    };
+    let operation = OperationName::EvidenceCheckpoint;
+    let output: CheckpointOutput = session.api.ask(operation, &input).await?;
+    let mut known = keys.known(global);
+    if known.is_empty() {
+        let named = plain(&output.verifier);
+        let own = output.verifier.parse();
+        known.push(own.map_err(|error| Failure::Unsuccessful(format!("`{named}`: {error}")))?);
+        let told = format!(
+            "{named}: reported by the control plane itself and not verified; pass it with `--key` from now on"
+        );
+        session.screen.aside().note("key", &told);
+    }
+    let checkpoint = opened(&known, &output.checkpoint, "the checkpoint")?;
+    Ok((checkpoint, output))
+}
+
+async fn show(global: &Global, keys: &Keys) -> Result<(), Failure> {
+    let (_, output) = ask(global, keys, None).await?;
+    global.screen().answer(&output, || {
+        let lines: Vec<_> = output.checkpoint.lines().map(plain).collect();
+        lines.join("\n")
+    });
+    Ok(())
+}
+
+async fn keep_up(global: &Global, file: &Path, keys: &Keys) -> Result<(), Failure> {
+    let before = file.exists().then(|| keys.open(global, file)).transpose()?;
+    let (now, output) = ask(global, keys, before.as_ref()).await?;
+    if let Some(before) = &before {
+        let proofs = output.consistency.clone().unwrap_or_default();
+        let breaks = growth::breaks(before, &now, &proofs);
+        if !breaks.is_empty() {
+            return Err(broken(file, &output, &breaks));
+        }
+    }
+    write(file, &output.checkpoint)?;
+    global.screen().answer(&output, || {
+        let size = |checkpoint: &Checkpoint| checkpoint.trees.values().map(|tree| tree.size).sum();
+        let (events, file) = (count(size(&now), "event"), file.display());
+        match &before {
+            None => format!(
+                "{events} at {}, saved to {file}: later checkpoints will be verified against it",
+                now.at
+            ),
+            Some(before) => format!(
+                "{events} at {}, {} more than at {} and consistent with that checkpoint; saved to {file}",
+                now.at,
+                size(&now).saturating_sub(size(before)),
+                before.at
+            ),
+        }
+    });
+    Ok(())
+}
+
+/// Reports a checkpoint that does not extend the saved one. Keeps the saved checkpoint and writes the new one next
+/// to it.
+fn broken(file: &Path, output: &CheckpointOutput, breaks: &[Break]) -> Failure {
+    let mut beside = file.as_os_str().to_owned();
+    beside.push(".refused");
+    let beside = PathBuf::from(beside);
+    if let Err(failure) = write(&beside, &output.checkpoint) {
+        return failure;
+    }
+    let (file, beside) = (file.display(), beside.display());
+    let contradict = breaks.iter().any(|it| matches!(it, Break::Contradicts(_)));
+    let what = if contradict {
+        format!("{file} and {beside} are both signed but contradict each other: keep both files")
+    } else {
+        format!(
+            "{beside} is not necessarily wrong: try again, and ask the control plane's operator about the cause"
+        )
+    };
+    let lines = breaks.iter().map(ToString::to_string);
+    let lines: Vec<_> = lines.chain([what]).collect();
+    Failure::Unsuccessful(lines.join("\n"))
+}
+
+/// Writes the file atomically, because it may hold the only copy of a checkpoint.
+fn write(file: &Path, text: &str) -> Result<(), Failure> {
+    let written = write_private(file, text.as_bytes());
+    Ok(written.with_context(|| format!("cannot write `{}`", file.display()))?)
+}
+
+async fn get(
+    global: &Global,
+    execution_id: ExecutionId,
+    file: Option<PathBuf>,
+    kept: Option<Checkpoint>,
+) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let input = GetInput {
+        execution_id,
+        since: kept.as_ref().map(Checkpoint::positions),
+        at_least: None,
+    };
+    let output: GetOutput = session.api.ask(OperationName::EvidenceGet, &input).await?;
+    let text = serde_json::to_string(&output).map_err(anyhow::Error::new)?;
+    let Some(file) = file else {
+        put(&text);
+        return Ok(());
+    };
+    write(&file, &text)?;
+    session.screen.line(&format!(
+        "wrote {} to {}: verify the file with `evidence verify` and the key {}",
+        count(output.entries.len() as u64, "event"),
+        file.display(),
+        plain(&output.verifier)
+    ));
+    Ok(())
+}

@@ -1,0 +1,248 @@
+//! `evidence verify`: checks that exactly these events were signed and that replaying them produces the same
+//! decisions.
+//!
+//! No proof can show that nothing was omitted. The signer asserts completeness in the checkpoint's `shown` line,
+//! and anyone with the full log can check that claim, because `replay --checkpoint` also accepts evidence files.
+
+use std::{path::PathBuf, process::ExitCode};
+
+use audit::{
+    account::{Account, Activations},
+    checkpoint::{Keys, opened},
+    evidence::{self, Evident, is_about},
+    verification::again,
+};
+use client::failure::Failure;
+use contracts::{
+    event::Event,
+    ids::{ExecutionId, WorkspaceId},
+    operations::evidence::GetOutput,
+    record::Recorded,
+    subject::AggregateKind,
+    time::Timestamp,
+};
+use domain::evidence::{
+    checkpoint::{Checkpoint, Verifier},
+    growth,
+};
+use journal::stored::Entry;
+use policy::bounds;
+use replay::{Proofs, Report, Selection, Source};
+use serde::Serialize;
+use terminal::{screen::Screen, session::Global};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Evidence file written by `evidence get`
+    file: PathBuf,
+    /// Also verify that the log extends this previously saved checkpoint; without one, a fabricated log cannot be
+    /// detected
+    #[arg(long, value_name = "FILE")]
+    checkpoint: Option<PathBuf>,
+    #[command(flatten)]
+    keys: Keys,
+}
+
+/// The result of a verification.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Verified {
+    workspace_id: WorkspaceId,
+    execution_id: ExecutionId,
+    /// The version of the last event in the evidence. More events may have followed after `signedAt`.
+    last_version: u64,
+    last_event: Option<&'static str>,
+    signed_at: Timestamp,
+    /// When the saved checkpoint that the log extends was signed.
+    grown_since: Option<Timestamp>,
+    /// The audit report built from the events.
+    account: Account,
+    /// What the evidence cannot prove.
+    not_shown: Vec<&'static str>,
+    #[serde(flatten)]
+    report: Report,
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
+    let evidence = evidence::read(&args.file)?;
+    let known = args.keys.needed(global)?;
+    let checkpoint = opened(&known, &evidence.checkpoint, "the evidence's checkpoint")?;
+    is_consistent(&known, &checkpoint, &evidence)?;
+    let kept = args.checkpoint.map(|file| args.keys.open(global, &file));
+    let kept = kept.transpose()?;
+    if let Some(kept) = &kept {
+        grew(kept, &checkpoint, &evidence)?;
+    }
+    let (workspace_id, execution_id) = (evidence.workspace_id, evidence.execution_id);
+    let entries = evidence::events(evidence.entries)?;
+    evidence::are_all(&checkpoint, &workspace_id, execution_id, &entries)?;
+    is_fit(&workspace_id, execution_id, &entries)?;
+
+    let recorded = entries
+        .iter()
+        .filter_map(|evident| evident.entry.recorded.as_ref().ok());
+    let (catalogue, others): (Vec<_>, Vec<_>) =
+        recorded.partition(|it| it.event.name().aggregate().in_catalogue());
+    // Incidents are separate aggregates with their own histories.
+    let own = others
+        .into_iter()
+        .filter(|it| it.event.name().aggregate() == AggregateKind::Execution);
+    let own: Vec<Recorded> = own.cloned().collect();
+    let last_version = own.last().map_or(0, Recorded::version);
+    let last_event = own.last().map(|last| last.event.name().as_str());
+    let mut activations = Activations::default();
+    for recorded in catalogue {
+        activations.take(recorded);
+    }
+    let account = Account::of(activations, &own);
+    let unproved = entries.iter().filter(|evident| !evident.is_in(&checkpoint));
+    let proofs = Proofs {
+        unproved: unproved.map(|evident| evident.entry.position).collect(),
+        entries: entries.into_iter().map(|evident| evident.entry).collect(),
+        end: checkpoint.positions(),
+    };
+    let selection = Selection::One {
+        workspace: workspace_id.clone(),
+        execution: execution_id,
+    };
+    let verified = Verified {
+        report: again(Source::Proofs(proofs), &selection).await?,
+        workspace_id,
+        execution_id,
+        last_version,
+        last_event,
+        signed_at: checkpoint.at,
+        account,
+        not_shown: not_shown(kept.is_some()),
+        grown_since: kept.map(|kept| kept.at),
+    };
+    let screen = global.screen();
+    screen.answer(&verified, || verified.told(screen));
+    Ok(ExitCode::from(verified.report.exit_code()))
+}
+
+/// Checks the file's unsigned fields against its signed checkpoint.
+fn is_consistent(
+    known: &[Verifier],
+    checkpoint: &Checkpoint,
+    evidence: &GetOutput,
+) -> Result<(), Failure> {
+    let names_another_key = !known
+        .iter()
+        .any(|known| known.to_string() == evidence.verifier);
+    if names_another_key {
+        return Err(Failure::Unsuccessful(
+            "the evidence's `verifier` was modified: the evidence is signed with a different key, which you trust"
+                .to_owned(),
+        ));
+    }
+    let position = evidence.position.as_ref();
+    if position.is_some_and(|position| *position != checkpoint.positions()) {
+        return Err(Failure::Unsuccessful(
+            "the evidence's `position` was modified: the checkpoint is signed for a different position".to_owned(),
+        ));
+    }
+    Ok(())
+}
+
+/// Lists what the evidence cannot prove.
+fn not_shown(is_kept: bool) -> Vec<&'static str> {
+    let mut not_shown = vec![
+        "whether external input is true: votes, request texts and worker responses appear as recorded, \
+         attributed to the principals whose credentials were used",
+        "whether any event was omitted: the signer asserts completeness, which anyone with the full log can \
+         check with `replay --checkpoint` and this file",
+        "whether the clocks were accurate: timestamps come from the services, and `storedAt` comes from the broker",
+        "what happened after the evidence was signed",
+    ];
+    if !is_kept {
+        not_shown.push(
+            "whether this is the only version of the log: to check that, pass a previously saved checkpoint \
+             with `--checkpoint`",
+        );
+    }
+    not_shown
+}
+
+fn grew(kept: &Checkpoint, now: &Checkpoint, evidence: &GetOutput) -> Result<(), Failure> {
+    let proofs = evidence.consistency.clone().unwrap_or_default();
+    let is_older = now.trees.iter().all(|(stream, tree)| {
+        let kept = kept.trees.get(stream);
+        kept.is_some_and(|kept| kept.size >= tree.size)
+    });
+    if is_older && now.positions() != kept.positions() {
+        return Err(Failure::Usage(
+            "the evidence is older than the saved checkpoint: specify an earlier checkpoint, or export the \
+             evidence again"
+                .to_owned(),
+        ));
+    }
+    let breaks = growth::breaks(kept, now, &proofs);
+    if breaks.is_empty() {
+        return Ok(());
+    }
+    let lines = breaks.iter().map(ToString::to_string);
+    let advice =
+        "export the evidence again with `evidence get --checkpoint` and the saved checkpoint file";
+    let lines: Vec<_> = lines.chain([advice.to_owned()]).collect();
+    Err(Failure::Unsuccessful(lines.join("\n")))
+}
+
+/// Checks that every event belongs to the execution and is within limits, because all of them will be replayed.
+fn is_fit(
+    workspace: &WorkspaceId,
+    execution: ExecutionId,
+    entries: &[Evident],
+) -> Result<(), Failure> {
+    let mut entries = entries.iter().map(|evident| &evident.entry);
+    if entries.all(|it| is_about(workspace, execution, it) && is_within_bounds(it)) {
+        return Ok(());
+    }
+    Err(Failure::Unsuccessful(
+        "the evidence contains an event that is unrelated to this execution or too large"
+            .to_owned(),
+    ))
+}
+
+/// Checks a policy bundle's limits before loading it, because it comes from the party being audited.
+fn is_within_bounds(entry: &Entry) -> bool {
+    match entry.recorded.as_ref().map(|recorded| &recorded.event) {
+        Ok(Event::PolicyActivationRequested(it)) => bounds::findings(&it.bundle).is_empty(),
+        Ok(_) | Err(_) => true,
+    }
+}
+
+impl Verified {
+    fn told(&self, screen: Screen) -> String {
+        let (workspace, execution) = (&self.workspace_id, self.execution_id);
+        let mut lines = vec![format!(
+            "{} {execution} in workspace `{workspace}`",
+            screen.bold("execution  ")
+        )];
+        if let Some(event) = self.last_event {
+            lines.push(format!(
+                "{} `{event}`, version {}; events after {} are not included",
+                screen.bold("up to      "),
+                self.last_version,
+                self.signed_at
+            ));
+        }
+        let log = match self.grown_since {
+            Some(at) => format!("extends the checkpoint saved at {at}"),
+            None => "attested only by the signer: pass a previously saved checkpoint with `--checkpoint`"
+                .to_owned(),
+        };
+        lines.push(format!("{} {log}", screen.bold("log        ")));
+        lines.push(String::new());
+        lines.extend(self.account.lines(screen));
+        lines.push(String::new());
+        let told = |(index, line): (usize, &&str)| {
+            let topic = if index == 0 { "not proven" } else { "" };
+            screen.told(topic, line)
+        };
+        lines.extend(self.not_shown.iter().enumerate().map(told));
+        lines.push(String::new());
+        lines.push(self.report.to_string());
+        lines.join("\n")
+    }
+}

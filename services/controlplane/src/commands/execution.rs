@@ -1,0 +1,261 @@
+//! `execution get|start|cancel`. Voting and watching are in `vote` and `watch`.
+//!
+//! * [`list`]: `execution list`
+//! * [`explain`]: what an execution is waiting for
+//! * [`view`]: text output for an execution
+//! * [`run`]: pause, resume and retry
+//! * [`resolve`]: records the actual outcome of a step
+//! * [`correct`]: replaces a step's inputs
+//! * [`tell`]: signals and comments
+//! * [`many`]: bulk operations
+
+mod correct;
+mod explain;
+pub mod list;
+mod many;
+mod messages;
+mod resolve;
+mod run;
+pub mod view;
+pub mod vote;
+
+use client::failure::Failure;
+use contracts::{
+    ids::{ExecutionId, StepId},
+    operations::execution::{
+        CancelInput, CancelOutput, GetInput, GetOutput, StartInput, StartOutput,
+    },
+    plan::Mode,
+    position::Positions,
+    registry::OperationName,
+};
+use terminal::session::Global;
+
+use self::{
+    list::mode,
+    many::{Deed, Which},
+    view::{shown, values},
+};
+use crate::output::watch;
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Show an execution
+    Get {
+        /// Execution ID, as shown by `intent submit` and `execution list`
+        execution: ExecutionId,
+        /// Include the inputs and output of each step
+        #[arg(long)]
+        payloads: bool,
+        /// Return data at least as recent as this log position, taken from an earlier response
+        #[arg(long, value_name = "POSITION")]
+        at_least: Option<Positions>,
+    },
+    /// Explain what an execution is waiting for, since when, and how to unblock it
+    Explain {
+        /// Execution ID
+        execution: ExecutionId,
+    },
+    /// List executions, newest first
+    List(Box<list::Args>),
+    /// Review and approve a pending step
+    Approve(vote::Approve),
+    /// Review and reject a pending step, which ends the run
+    Reject(vote::Reject),
+    /// Start a verified execution that was submitted with `--start manual`
+    Start {
+        /// Execution ID
+        execution: ExecutionId,
+        /// Mode to run in; it can be stricter than the intent's mode, but not more permissive
+        #[arg(long, value_parser = mode)]
+        mode: Option<Mode>,
+    },
+    /// Cancel executions; running steps finish, but no new steps start
+    Cancel {
+        #[command(flatten)]
+        which: Box<Which>,
+        /// Reason to record in the audit trail
+        #[arg(long)]
+        reason: Option<String>,
+    },
+    /// Pause executions; running steps finish, but no new steps start until they are resumed
+    Pause {
+        #[command(flatten)]
+        which: Box<Which>,
+        /// Reason to record in the audit trail
+        #[arg(long)]
+        reason: Option<String>,
+    },
+    /// Resume paused executions
+    Resume {
+        #[command(flatten)]
+        which: Box<Which>,
+    },
+    /// Retry failed executions, starting from their unfinished steps
+    Retry {
+        #[command(flatten)]
+        which: Box<Which>,
+        /// Reason to record in the audit trail
+        #[arg(long)]
+        reason: Option<String>,
+        /// Run this step again even though it may already have taken effect; may be repeated. In a terminal, you
+        /// are prompted instead
+        #[arg(long, value_name = "STEP", value_delimiter = ',')]
+        confirm: Vec<StepId>,
+        /// Run this completed step again, along with all steps that ran after it
+        #[arg(long, value_name = "STEP")]
+        from: Option<StepId>,
+        /// New inputs for unfinished steps, as an object that maps each step ID to its complete inputs: a file, `-`
+        /// for standard input, or inline JSON
+        #[arg(long, value_name = "FILE|JSON")]
+        inputs: Option<String>,
+    },
+    /// Replace the inputs of a step that is pending approval; policy evaluation and voting start again
+    Correct(Box<correct::Args>),
+    /// Record the actual outcome of a step that failed or has an unknown outcome, and resume its execution
+    Resolve(Box<resolve::Args>),
+    /// Send a signal about an external event to an execution that is waiting for it, now or in a later step
+    Signal(messages::Signal),
+    /// Add a comment to an execution for its approvers
+    Comment(messages::Comment),
+    /// Follow an execution until it finishes
+    Watch {
+        /// Execution ID
+        execution: ExecutionId,
+    },
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+    match command {
+        Command::Get {
+            execution,
+            payloads,
+            at_least,
+        } => {
+            let session = global.session("admin")?;
+            let input = GetInput {
+                execution_id: execution,
+                include_payloads: payloads.then_some(true),
+                at_least,
+            };
+            let output: GetOutput = session.api.ask(OperationName::ExecutionGet, &input).await?;
+            let screen = session.screen;
+            screen.answer(&output, || {
+                let shown = shown(screen, &output.execution);
+                let steps = output.values.iter().flatten();
+                let steps = steps.map(|it| values(screen, it));
+                [shown]
+                    .into_iter()
+                    .chain(steps)
+                    .collect::<Vec<_>>()
+                    .join("\n\n")
+            });
+            Ok(())
+        }
+        Command::Explain { execution } => explain::run(execution, global).await,
+        Command::List(args) => list::run(*args, global).await,
+        Command::Approve(approve) => vote::approve(approve, global).await,
+        Command::Reject(reject) => vote::reject(reject, global).await,
+        Command::Start { execution, mode } => start(global, execution, mode).await,
+        Command::Cancel { which, reason } => match which.one() {
+            Some(execution) => cancel(global, execution, reason).await,
+            None => many::run(Deed::Cancel, *which, reason, global).await,
+        },
+        Command::Pause { which, reason } => match which.one() {
+            Some(execution) => run::pause(global, execution, reason).await,
+            None => many::run(Deed::Pause, *which, reason, global).await,
+        },
+        Command::Resume { which } => match which.one() {
+            Some(execution) => run::resume(global, execution).await,
+            None => many::run(Deed::Resume, *which, None, global).await,
+        },
+        Command::Retry {
+            which,
+            reason,
+            confirm,
+            from,
+            inputs,
+        } => match which.one() {
+            Some(execution) => {
+                let changes = run::Changes {
+                    confirm,
+                    from,
+                    inputs,
+                };
+                run::retry(global, execution, reason, changes).await
+            }
+            None if confirm.is_empty() && from.is_none() && inputs.is_none() => {
+                many::run(Deed::Retry, *which, reason, global).await
+            }
+            None => Err(Failure::Usage(
+                "`--confirm`, `--from` and `--inputs` apply to a single execution: specify exactly one"
+                    .to_owned(),
+            )),
+        },
+        Command::Correct(args) => correct::run(*args, global).await,
+        Command::Resolve(args) => resolve::run(*args, global).await,
+        Command::Signal(args) => messages::signal(args, global).await,
+        Command::Comment(args) => messages::comment(args, global).await,
+        Command::Watch { execution } => {
+            let session = global.session("admin")?;
+            watch::follow(&session, execution).await
+        }
+    }
+}
+
+async fn start(
+    global: &Global,
+    execution_id: ExecutionId,
+    mode: Option<Mode>,
+) -> Result<(), Failure> {
+    let session = global.session("submitter")?;
+    let execution = client::calls::execution(&session.api, execution_id, None)
+        .await?
+        .execution;
+    let Some(plan_id) = execution.plan_id else {
+        return Err(Failure::Unsuccessful(format!(
+            "there is no plan to start: the execution is {}",
+            execution.status
+        )));
+    };
+    let input = StartInput {
+        execution_id,
+        plan_id,
+        mode,
+    };
+    let output: StartOutput = session
+        .api
+        .ask(OperationName::ExecutionStart, &input)
+        .await?;
+    let screen = session.screen;
+    screen.answer(&output, || {
+        let status = screen.state(output.status.as_str());
+        format!("started  run {}  {status}", output.run_id)
+    });
+    Ok(())
+}
+
+async fn cancel(
+    global: &Global,
+    execution_id: ExecutionId,
+    reason: Option<String>,
+) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let input = CancelInput {
+        execution_id,
+        cancelled_by: session.api.principal.clone(),
+        reason,
+    };
+    let output: CancelOutput = session
+        .api
+        .ask(OperationName::ExecutionCancel, &input)
+        .await?;
+    let screen = session.screen;
+    screen.answer(&output, || {
+        format!(
+            "cancellation requested  {execution_id}  {}",
+            screen.state(output.status.as_str())
+        )
+    });
+    Ok(())
+}

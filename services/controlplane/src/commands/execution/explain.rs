@@ -1,0 +1,95 @@
+//! `execution explain`: reports what an execution is waiting for and how to unblock it.
+
+use client::{calls, failure::Failure};
+use contracts::{
+    ids::ExecutionId,
+    operations::{
+        execution::ExecutionRecord,
+        explanation::{Explained, Standing},
+    },
+    plan::Status,
+    registry::OperationName,
+};
+use serde::Serialize;
+use terminal::{
+    screen::plain,
+    session::{Global, Session},
+};
+
+/// The JSON output.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Answer {
+    execution_id: ExecutionId,
+    status: Status,
+    explanation: Vec<Explained>,
+}
+
+pub async fn run(execution_id: ExecutionId, global: &Global) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let output = calls::execution(&session.api, execution_id, None).await?;
+    let explanation = output.explanation.ok_or_else(|| {
+        Failure::Unsuccessful(
+            "this control plane is older than the CLI and does not support `execution explain`: use `execution get`"
+                .to_owned(),
+        )
+    })?;
+    let answer = Answer {
+        execution_id,
+        status: output.execution.status,
+        explanation,
+    };
+    session.screen.answer(&answer, || {
+        let said = answer.explanation.iter();
+        let said = said.map(|explained| told(&session, &output.execution, explained));
+        said.collect::<Vec<_>>().join("\n")
+    });
+    Ok(())
+}
+
+/// Formats one explanation, its next step, and the matching commands.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "only operations that a user can run from here have a command"
+)]
+fn told(session: &Session, record: &ExecutionRecord, explained: &Explained) -> String {
+    let (screen, execution) = (session.screen, record.execution_id);
+    let mut steps = record.steps.iter().flatten();
+    let is_compensation =
+        steps.any(|it| it.undoes.is_some() && Some(&it.id) == explained.step_id.as_ref());
+    let mut lines = vec![plain(&explained.text)];
+    if let Some(next) = &explained.next {
+        lines.push(format!("  {}", plain(next)));
+    }
+    let step = explained.step_id.as_ref().map(ToString::to_string);
+    let step = step.unwrap_or_else(|| "<step>".to_owned());
+    let commands = explained.operations.iter().filter_map(|operation| {
+        let words = match OperationName::parse(operation)? {
+            OperationName::ExecutionApprove => format!("execution approve {execution} {step}"),
+            OperationName::ExecutionReject => {
+                format!("execution reject {execution} {step} --reason …")
+            }
+            OperationName::ExecutionStart => format!("execution start {execution}"),
+            OperationName::ExecutionCancel => format!("execution cancel {execution}"),
+            OperationName::ExecutionResume => format!("execution resume {execution}"),
+            OperationName::ExecutionRetry if is_compensation => {
+                format!("execution retry {execution} --from {step}")
+            }
+            OperationName::ExecutionRetry => format!("execution retry {execution}"),
+            OperationName::ExecutionResolve => {
+                let choice = match (is_compensation, record.status) {
+                    (true, _) if explained.kind == Standing::Failed => "--done",
+                    (true, _) => "--done|--not-done",
+                    (false, Status::Stopping) => "--done --output …|--not-done",
+                    (false, _) => "--done --output …|--not-done|--retry [--no-resume]",
+                };
+                format!("execution resolve {execution} {step} {choice} --reason …")
+            }
+            OperationName::IncidentList => format!("incident list --execution {execution}"),
+            _ => return None,
+        };
+        Some(screen.faint(&format!("  {} {words}", session.typed)))
+    });
+    lines.extend(commands);
+    lines.join("\n")
+}

@@ -1,0 +1,204 @@
+//! `execution list`: lists the executions that match filters, with pagination.
+
+use client::{api::Api, failure::Failure};
+use contracts::{
+    ids::{PrincipalId, ScheduleId, SkillKey},
+    operations::{
+        execution::{ExecutionSummary, ListInput, ListOutput, WaitingFor},
+        several::Several,
+    },
+    plan::{Mode, RiskTier, Status, Verdict},
+    position::Positions,
+    registry::OperationName,
+    time::Timestamp,
+};
+use host::clock::Ambient as _;
+use serde_json::json;
+use terminal::{screen::Screen, session::Global};
+
+use crate::arguments::{instant, status, word};
+
+/// The page size for `--all`: the server's maximum.
+const PAGE: u32 = 500;
+
+/// Execution filters. An execution must match every filter, and any one of a filter's values.
+#[derive(Debug, Default, Clone, PartialEq, clap::Args)]
+pub struct Filter {
+    /// Filter by status, such as `blocked`; may be repeated
+    #[arg(long, value_name = "STATUS", value_delimiter = ',', value_parser = status)]
+    pub status: Vec<Status>,
+    /// Filter by error code, such as `STEP_FAILED`; may be repeated
+    #[arg(long, value_name = "CODE", value_delimiter = ',')]
+    error: Vec<String>,
+    /// Filter by verdict: autonomous, assist or blocked; may be repeated
+    #[arg(long, value_name = "VERDICT", value_delimiter = ',', value_parser = verdict)]
+    verdict: Vec<Verdict>,
+    /// Filter by risk tier: low, medium, high or blocked; may be repeated
+    #[arg(long, value_name = "TIER", value_delimiter = ',', value_parser = tier)]
+    tier: Vec<RiskTier>,
+    /// Filter by a skill that the plan uses
+    #[arg(long, value_name = "KEY")]
+    skill: Option<SkillKey>,
+    /// Filter by requester
+    #[arg(long, value_name = "PRINCIPAL")]
+    actor: Option<PrincipalId>,
+    /// Filter by the channel specified in the intent
+    #[arg(long, value_name = "CHANNEL")]
+    channel: Option<String>,
+    /// Filter by the schedule that submitted the execution
+    #[arg(long, value_name = "SCHEDULE")]
+    schedule: Option<ScheduleId>,
+    /// Filter by what the execution is waiting for: draft, start, approval, resume, retry, completion, time, hold
+    /// or signal; may be repeated
+    #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = waiting)]
+    waiting_for: Vec<WaitingFor>,
+    /// Filter by mode: autonomous, assist or observe; may be repeated
+    #[arg(long, value_name = "MODE", value_delimiter = ',', value_parser = mode)]
+    mode: Vec<Mode>,
+    /// Filter by words in the intent's text, ignoring case
+    #[arg(long, value_name = "WORDS")]
+    text: Option<String>,
+    /// Only executions created at or after this time: a timestamp, or a relative time such as 90m, 24h or 7d
+    #[arg(long, value_name = "WHEN", value_parser = instant)]
+    since: Option<Timestamp>,
+    /// Only executions created before this time: a timestamp or a relative time
+    #[arg(long, value_name = "WHEN", value_parser = instant)]
+    until: Option<Timestamp>,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    filter: Filter,
+    /// Maximum number of executions to list
+    #[arg(long, default_value_t = 20, conflicts_with = "all")]
+    limit: u32,
+    /// Number of executions to skip
+    #[arg(long, conflicts_with = "all")]
+    offset: Option<u32>,
+    /// List all matching executions; with `--json`, prints one page per line
+    #[arg(long)]
+    all: bool,
+    /// Return data at least as recent as this log position, taken from an earlier response
+    #[arg(long, value_name = "POSITION")]
+    at_least: Option<Positions>,
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let (all, screen) = (args.all, session.screen);
+    let mut input = args.input();
+    let mut shown = 0;
+    loop {
+        let output = ask(&session.api, &input).await?;
+        shown += output.items.len();
+        let next = output.next_cursor.clone().filter(|_| all);
+        screen.answer(&output, || table(screen, &output.items));
+        let Some(next) = next else {
+            let told = format!("{shown} of {}", output.total);
+            screen.line(&screen.faint(&told));
+            return Ok(());
+        };
+        input.cursor = Some(next);
+        // Later pages must be at least as recent as this one.
+        input.at_least = output.position;
+    }
+}
+
+pub async fn ask(api: &Api, input: &ListInput) -> Result<ListOutput, Failure> {
+    api.ask(OperationName::ExecutionList, input).await
+}
+
+impl Args {
+    fn input(self) -> ListInput {
+        ListInput {
+            offset: self.offset,
+            at_least: self.at_least,
+            ..self.filter.input(if self.all { PAGE } else { self.limit })
+        }
+    }
+}
+
+impl Filter {
+    /// Builds the request for the first page.
+    pub fn input(self, limit: u32) -> ListInput {
+        ListInput {
+            workspace_id: None,
+            status: None,
+            statuses: Several::of(self.status),
+            limit: Some(limit),
+            offset: None,
+            cursor: None,
+            verdict: Several::of(self.verdict),
+            risk_tier: Several::of(self.tier),
+            skill_key: self.skill,
+            actor_id: self.actor,
+            channel_key: self.channel,
+            schedule_id: self.schedule,
+            waiting_for: Several::of(self.waiting_for),
+            mode: Several::of(self.mode),
+            text: self.text,
+            created_from: self.since,
+            created_to: self.until,
+            updated_from: None,
+            updated_to: None,
+            execution_id: None,
+            error_code: Several::of(self.error),
+            sort: None,
+            count_by_status: None,
+            at_least: None,
+        }
+    }
+}
+
+pub fn table(screen: Screen, items: &[ExecutionSummary]) -> String {
+    let row = |item: &ExecutionSummary| {
+        let waits = item.waiting_for.iter().flatten();
+        let waits: Vec<_> = waits.map(|wait| wait.as_str()).collect();
+        let in_doubt = item.may_have_been_done == Some(true);
+        let error = item.error_code.clone().unwrap_or_default();
+        vec![
+            item.execution_id.to_string(),
+            item.status.as_str().to_owned(),
+            item.mode.map_or("", Mode::as_str).to_owned(),
+            item.risk_tier.map_or("", |tier| tier.as_str()).to_owned(),
+            item.updated_at.to_string(),
+            waits.join(", "),
+            if in_doubt {
+                format!("outcome unknown; {error}")
+            } else {
+                error
+            },
+            item.text.clone().unwrap_or_default(),
+        ]
+    };
+    let rows: Vec<_> = items.iter().map(row).collect();
+    let headings = [
+        "EXECUTION",
+        "STATUS",
+        "MODE",
+        "RISK",
+        "UPDATED",
+        "WAITING FOR",
+        "ERROR",
+        "TEXT",
+    ];
+    screen.table(&headings, &rows)
+}
+
+fn verdict(text: &str) -> Result<Verdict, String> {
+    word(text, "use autonomous, assist or blocked")
+}
+
+fn tier(text: &str) -> Result<RiskTier, String> {
+    word(text, "use low, medium, high or blocked")
+}
+
+fn waiting(text: &str) -> Result<WaitingFor, String> {
+    let known = WaitingFor::ALL.map(WaitingFor::as_str).join(", ");
+    word(text, &format!("use one of {known}"))
+}
+
+pub fn mode(text: &str) -> Result<Mode, String> {
+    serde_json::from_value(json!(text)).map_err(|_| "use autonomous, assist or observe".to_owned())
+}

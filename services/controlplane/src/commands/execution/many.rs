@@ -1,0 +1,330 @@
+//! Bulk `execution cancel|pause|resume|retry`, by ID or by filter.
+
+use std::io::{self, IsTerminal as _, Write as _};
+
+use client::{failure::Failure, secrets::random_text};
+use contracts::{
+    ids::ExecutionId,
+    operations::{
+        execution::{ListInput, ListOutput},
+        many::{ManyInput, ManyOutput, Outcome, OutcomeResult},
+        several::{Several, VALUES_MAX},
+    },
+    plan::Status,
+    registry::OperationName,
+};
+use terminal::{
+    screen::{Screen, count, plain, quoted},
+    session::{Global, Session},
+};
+
+use super::list::{self, Filter};
+
+/// The number of executions previewed before the confirmation prompt.
+const SHOWN: usize = 5;
+
+/// Options that select executions and control confirmation.
+#[derive(Debug, clap::Args)]
+pub struct Which {
+    /// Execution IDs; omit them to select executions with filters
+    #[arg(value_name = "EXECUTION")]
+    executions: Vec<ExecutionId>,
+    #[command(flatten)]
+    filter: Filter,
+    /// Count and preview the matching executions without changing them
+    #[arg(long)]
+    dry_run: bool,
+    /// Skip the confirmation prompt when using filters; required with `--json` or without a terminal
+    #[arg(long, short)]
+    yes: bool,
+    /// Idempotency key that makes it safe to repeat the command; generated if omitted
+    #[arg(long, value_name = "KEY")]
+    key: Option<String>,
+}
+
+/// The operation applied to each execution.
+#[derive(Debug, Clone, Copy)]
+pub enum Deed {
+    Cancel,
+    Pause,
+    Resume,
+    Retry,
+}
+
+impl Deed {
+    const fn operation(self) -> OperationName {
+        match self {
+            Self::Cancel => OperationName::ExecutionCancelMany,
+            Self::Pause => OperationName::ExecutionPauseMany,
+            Self::Resume => OperationName::ExecutionResumeMany,
+            Self::Retry => OperationName::ExecutionRetryMany,
+        }
+    }
+
+    const fn verb(self) -> &'static str {
+        match self {
+            Self::Cancel => "cancel",
+            Self::Pause => "pause",
+            Self::Resume => "resume",
+            Self::Retry => "retry",
+        }
+    }
+
+    const fn done(self) -> &'static str {
+        match self {
+            Self::Cancel => "cancelled",
+            Self::Pause => "paused",
+            Self::Resume => "resumed",
+            Self::Retry => "retried",
+        }
+    }
+
+    /// Returns the statuses that the operation applies to, used when there is no status filter.
+    const fn fitting(self) -> &'static [Status] {
+        match self {
+            Self::Cancel => &[
+                Status::Received,
+                Status::AwaitingDraft,
+                Status::Drafted,
+                Status::Compiled,
+                Status::Verified,
+                Status::Running,
+                Status::Blocked,
+                Status::Paused,
+            ],
+            Self::Pause => &[Status::Running, Status::Blocked],
+            Self::Resume => &[Status::Paused],
+            Self::Retry => &[Status::Failed],
+        }
+    }
+}
+
+impl Which {
+    /// Returns the execution if exactly one is specified, with no filters or bulk options.
+    pub fn one(&self) -> Option<ExecutionId> {
+        let is_plain = !self.dry_run && self.key.is_none() && self.filter == Filter::default();
+        match self.executions.as_slice() {
+            [one] if is_plain => Some(*one),
+            _ => None,
+        }
+    }
+}
+
+/// The number of executions with each outcome.
+#[derive(Default)]
+struct Tally {
+    done: usize,
+    refused: usize,
+    unknown: usize,
+}
+
+pub async fn run(
+    deed: Deed,
+    which: Which,
+    reason: Option<String>,
+    global: &Global,
+) -> Result<(), Failure> {
+    let has_filter = which.filter != Filter::default();
+    match (which.executions.is_empty(), has_filter) {
+        (true, false) => {
+            return Err(Failure::Usage(format!(
+                "specify what to {}: execution IDs, or filters such as `--status` and `--since`",
+                deed.verb()
+            )));
+        }
+        (false, true) => {
+            return Err(Failure::Usage(
+                "specify either execution IDs or filters, not both".to_owned(),
+            ));
+        }
+        (true, true) | (false, false) => {}
+    }
+    let request = Request {
+        session: global.session("admin")?,
+        deed,
+        reason,
+        key: which.key.unwrap_or_else(random_text),
+    };
+    let mut tally = Tally::default();
+    if has_filter {
+        let mut filter = which.filter;
+        if filter.status.is_empty() {
+            filter.status = deed.fitting().to_vec();
+        }
+        let wanted = filter.status.clone();
+        let mut input = ListInput {
+            count_by_status: Some(true),
+            ..filter.input(u32::try_from(VALUES_MAX).unwrap_or(u32::MAX))
+        };
+        let mut page = list::ask(&request.session.api, &input).await?;
+        if let Some(counts) = &mut page.counts {
+            counts.retain(|status, _| wanted.contains(status));
+        }
+        if which.dry_run {
+            let screen = request.session.screen;
+            screen.answer(&page, || matching(screen, &page));
+            return Ok(());
+        }
+        request.confirm(&page, which.yes)?;
+        loop {
+            let ids = page.items.iter().map(|item| item.execution_id);
+            request.carry_out(ids, &mut tally).await?;
+            let Some(next) = page.next_cursor else { break };
+            input.cursor = Some(next);
+            input.at_least = page.position;
+            page = list::ask(&request.session.api, &input).await?;
+        }
+    } else if which.dry_run {
+        return Err(Failure::Usage(
+            "`--dry-run` counts the executions that match filters and cannot be used with execution IDs".to_owned(),
+        ));
+    } else {
+        for ids in which.executions.chunks(VALUES_MAX) {
+            request.carry_out(ids.iter().copied(), &mut tally).await?;
+        }
+    }
+    request.end(&tally)
+}
+
+/// A bulk request.
+struct Request {
+    session: Session,
+    deed: Deed,
+    reason: Option<String>,
+    key: String,
+}
+
+impl Request {
+    /// Shows the matching executions and prompts for confirmation.
+    fn confirm(&self, page: &ListOutput, yes: bool) -> Result<(), Failure> {
+        let (screen, verb) = (self.session.screen, self.deed.verb());
+        screen.line(&matching(screen, page));
+        if yes || page.total == 0 {
+            return Ok(());
+        }
+        if screen.is_json() || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
+            return Err(Failure::Usage(format!(
+                "cannot prompt for confirmation, so nothing was {}: pass `--yes` to {verb} the matching executions",
+                self.deed.done()
+            )));
+        }
+        let mut out = io::stdout().lock();
+        let mut answer = String::new();
+        let question = format!("{verb} {}? [y/N] ", count(page.total, "execution"));
+        let asked = write!(out, "{question}").and_then(|()| out.flush());
+        let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
+        match (read, answer.trim()) {
+            (Ok(_), "y" | "Y" | "yes") => Ok(()),
+            (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful(format!(
+                "nothing was {}",
+                self.deed.done()
+            ))),
+        }
+    }
+
+    async fn carry_out(
+        &self,
+        ids: impl Iterator<Item = ExecutionId>,
+        tally: &mut Tally,
+    ) -> Result<(), Failure> {
+        let Some(execution_ids) = Several::of(ids) else {
+            return Ok(());
+        };
+        let input = ManyInput {
+            execution_ids,
+            reason: self.reason.clone(),
+            by: None,
+        };
+        let operation = self.deed.operation();
+        let asked = self
+            .session
+            .api
+            .ask_once(operation, &input, Some(&self.key));
+        let output: ManyOutput = asked.await.inspect_err(|failure| {
+            if failure.may_be_done() {
+                self.advise();
+            }
+        })?;
+        let screen = self.session.screen;
+        screen.part(&output);
+        for outcome in &output.outcomes {
+            match outcome.result {
+                OutcomeResult::Done => tally.done += 1,
+                OutcomeResult::Refused => tally.refused += 1,
+                OutcomeResult::Unknown => tally.unknown += 1,
+            }
+            if outcome.result != OutcomeResult::Done {
+                screen.line(&told(screen, outcome));
+            }
+        }
+        let so_far = format!("{} {}", tally.done, self.deed.done());
+        screen.line(&screen.faint(&so_far));
+        Ok(())
+    }
+
+    fn end(&self, tally: &Tally) -> Result<(), Failure> {
+        let Tally {
+            refused, unknown, ..
+        } = *tally;
+        if unknown > 0 {
+            self.advise();
+            return Err(Failure::Unsuccessful(format!(
+                "the outcome is unknown for {}, which may or may not have been {}",
+                count(unknown as u64, "execution"),
+                self.deed.done()
+            )));
+        }
+        if refused > 0 {
+            return Err(Failure::Unsuccessful(format!(
+                "{} could not be {}",
+                count(refused as u64, "execution"),
+                self.deed.done()
+            )));
+        }
+        Ok(())
+    }
+
+    fn advise(&self) {
+        if !self.session.screen.is_json() {
+            eprintln!(
+                "repeat the command with `--key {}` to get the outcome without applying anything twice",
+                quoted(&self.key)
+            );
+        }
+    }
+}
+
+/// Formats the number of matches by status, followed by the first few matches.
+fn matching(screen: Screen, page: &ListOutput) -> String {
+    let Some(first) = page.items.get(..SHOWN.min(page.items.len())) else {
+        return String::new();
+    };
+    let statuses = page.counts.iter().flatten();
+    let listed: Vec<_> = statuses
+        .map(|(status, number)| format!("{number} {}", status.as_str()))
+        .collect();
+    let mut text = format!("{} matched", count(page.total, "execution"));
+    if !listed.is_empty() {
+        text = format!("{text}: {}", listed.join(", "));
+    }
+    if first.is_empty() {
+        return text;
+    }
+    let more = page.total.saturating_sub(first.len() as u64);
+    let more = if more == 0 {
+        String::new()
+    } else {
+        format!("\n{}", screen.faint(&format!("and {more} more")))
+    };
+    format!("{text}\n{}{more}", list::table(screen, first))
+}
+
+fn told(screen: Screen, outcome: &Outcome) -> String {
+    let code = outcome.code.as_deref().map(plain).unwrap_or_default();
+    let detail = outcome.detail.as_deref().map(plain).unwrap_or_default();
+    format!(
+        "{}  {}  {detail}",
+        outcome.execution_id,
+        screen.alert(&code)
+    )
+}

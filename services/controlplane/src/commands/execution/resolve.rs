@@ -1,0 +1,112 @@
+//! `execution resolve`: records the actual outcome of a step, as determined by an operator.
+
+use client::{calls, failure::Failure};
+use contracts::{
+    events::intake::Resolution,
+    ids::{ExecutionId, StepId},
+    operations::execution::{ResolveInput, ResolveOutput},
+    plan::Status,
+    registry::OperationName,
+};
+use terminal::{input::InputText, session::Global};
+
+use crate::arguments::said;
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Execution ID, as shown by `execution list --status failed`
+    execution: ExecutionId,
+    /// Step to resolve
+    step: StepId,
+    #[command(flatten)]
+    what: What,
+    /// With `--done`, the step's output: a file, `-` for standard input, or JSON. It must match the action's
+    /// output schema. It is optional if no other step reads it or has a condition
+    #[arg(long, value_name = "FILE|JSON", requires = "done")]
+    output: Option<String>,
+    /// Only record the outcome, and leave the failed execution stopped
+    #[arg(long, conflicts_with = "retry")]
+    no_resume: bool,
+    /// How you determined the outcome, for the audit trail
+    #[arg(long, value_parser = said)]
+    reason: String,
+}
+
+#[derive(Debug, clap::Args)]
+#[group(required = true, multiple = false)]
+struct What {
+    /// The step took effect: continue without calling the worker again
+    #[arg(long)]
+    done: bool,
+    /// The step did not take effect and the tool has stopped: run it again, unless a rollback is running or an
+    /// agent has received a definite failure
+    #[arg(long)]
+    not_done: bool,
+    /// Run the step again even though it may already have taken effect
+    #[arg(long)]
+    retry: bool,
+}
+
+impl What {
+    const fn resolution(&self) -> Resolution {
+        if self.done {
+            Resolution::Done
+        } else if self.not_done {
+            Resolution::NotDone
+        } else {
+            Resolution::Retry
+        }
+    }
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let output = match &args.output {
+        Some(output) => Some(InputText::argument(output, "--output")?.value()?),
+        None => None,
+    };
+    let session = global.session("admin")?;
+    let (api, screen) = (&session.api, session.screen);
+    // Pin the request to the current run, so that a delayed request cannot affect a later one.
+    let execution = calls::execution(api, args.execution, None).await?.execution;
+    let input = ResolveInput {
+        execution_id: args.execution,
+        step_id: args.step,
+        resolution: args.what.resolution(),
+        reason: args.reason,
+        output,
+        run_id: execution.run_id,
+        resolved_by: None,
+        resume: args.no_resume.then_some(false),
+    };
+    let output: ResolveOutput = api.ask(OperationName::ExecutionResolve, &input).await?;
+    let mut steps = execution.steps.iter().flatten();
+    let is_compensation = steps.any(|it| it.id == output.step_id && it.undoes.is_some());
+    let left = execution.unfinished_compensations.iter().flatten();
+    let left = left.filter(|id| **id != output.step_id).count();
+    screen.answer(&output, || {
+        let step = &output.step_id;
+        let status = screen.state(output.status.as_str());
+        match (&output.run_id, output.unresolved.as_deref()) {
+            (Some(run), _) => format!("recorded  the execution continues as run {run}  {status}"),
+            (None, _) if is_compensation && output.resolution != Resolution::Done => format!(
+                "recorded  `{step}` has not run again: use `execution retry --from {step}` once the \
+                 execution has finished"
+            ),
+            (None, None) if is_compensation && execution.status == Status::Failed => match left {
+                0 => "recorded  the rollback is complete".to_owned(),
+                _ => format!("recorded  unfinished compensations: {left}; run `execution explain` to list them"),
+            },
+            (None, None) if output.status == Status::Stopping => "recorded  the rollback continues".to_owned(),
+            (None, None) if output.status != Status::Failed => format!("recorded  the execution resumes  {status}"),
+            (None, None) => {
+                format!("recorded  the execution stays {status}: `execution explain` shows whether `execution retry` can resume it")
+            }
+            (None, Some(steps)) => {
+                let steps = steps.iter().map(|step| format!("`{step}`"));
+                let steps = steps.collect::<Vec<_>>().join(", ");
+                format!("recorded  the execution stays {status} until {steps} is resolved too")
+            }
+        }
+    });
+    Ok(())
+}

@@ -1,0 +1,194 @@
+//! `execution pause|resume|retry`: commands that act on an execution's latest run.
+
+use std::{
+    collections::BTreeMap,
+    io::{self, IsTerminal as _, Write as _},
+};
+
+use client::{calls, failure::Failure};
+use contracts::{
+    ids::{ExecutionId, RunId, StepId},
+    operations::execution::{
+        ExecutionRecord, PauseInput, PauseOutput, ResumeInput, ResumeOutput, RetryInput,
+        RetryOutput,
+    },
+    problem::Code,
+    registry::OperationName,
+};
+use terminal::{
+    input::InputText,
+    screen::Screen,
+    session::{Global, Session},
+};
+
+use crate::output::execution::in_doubt;
+
+async fn last_run(session: &Session, execution: ExecutionId) -> Result<RunId, Failure> {
+    let output = calls::execution(&session.api, execution, None).await?;
+    run_of(&output.execution)
+}
+
+fn run_of(execution: &ExecutionRecord) -> Result<RunId, Failure> {
+    execution.run_id.ok_or_else(|| {
+        let (id, status) = (execution.execution_id, execution.status);
+        Failure::Unsuccessful(format!("execution `{id}` is {status}: it has no run yet"))
+    })
+}
+
+pub async fn pause(
+    global: &Global,
+    execution: ExecutionId,
+    reason: Option<String>,
+) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let input = PauseInput {
+        run_id: last_run(&session, execution).await?,
+        paused_by: session.api.principal.clone(),
+        reason,
+    };
+    let output: PauseOutput = session
+        .api
+        .ask(OperationName::ExecutionPause, &input)
+        .await?;
+    let screen = session.screen;
+    screen.answer(&output, || {
+        let status = screen.state(output.status.as_str());
+        format!("paused  run {}  {status}", output.run_id)
+    });
+    Ok(())
+}
+
+pub async fn resume(global: &Global, execution: ExecutionId) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let input = ResumeInput {
+        run_id: last_run(&session, execution).await?,
+        resumed_by: session.api.principal.clone(),
+    };
+    let output: ResumeOutput = session
+        .api
+        .ask(OperationName::ExecutionResume, &input)
+        .await?;
+    let screen = session.screen;
+    screen.answer(&output, || {
+        let status = screen.state(output.status.as_str());
+        format!("resumed  run {}  {status}", output.run_id)
+    });
+    Ok(())
+}
+
+/// The retry options that select steps to repeat and replace their inputs.
+pub struct Changes {
+    pub confirm: Vec<StepId>,
+    pub from: Option<StepId>,
+    pub inputs: Option<String>,
+}
+
+pub async fn retry(
+    global: &Global,
+    execution: ExecutionId,
+    reason: Option<String>,
+    Changes {
+        confirm,
+        from,
+        inputs,
+    }: Changes,
+) -> Result<(), Failure> {
+    let inputs = match &inputs {
+        Some(inputs) => {
+            let value = InputText::argument(inputs, "--inputs")?.value()?;
+            let inputs: BTreeMap<StepId, _> = serde_json::from_value(value).map_err(|error| {
+                Failure::Usage(format!(
+                    "`--inputs` must contain an object for each step, such as `{{\"pay\": {{\"amount\": \
+                     20}}}}`: {error}"
+                ))
+            })?;
+            Some(inputs)
+        }
+        None => None,
+    };
+    let session = global.session("admin")?;
+    let (api, screen) = (&session.api, session.screen);
+    let failed = calls::execution(api, execution, None).await?.execution;
+    if failed.collected_at.is_some() && failed.may_retry == Some(true) {
+        let warning =
+            "the caller has received this failure, and may already have repeated the request";
+        if !may_ask(screen) {
+            screen.aside().note("warning", warning);
+        } else if !is_confirmed(screen, &[warning.to_owned()]) {
+            return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
+        }
+    }
+    let is_step = |id: &StepId| failed.steps.iter().flatten().any(|it| it.id == *id);
+    if inputs
+        .iter()
+        .flat_map(BTreeMap::keys)
+        .any(|id| !is_step(id))
+    {
+        let hint = "`--inputs` maps step ids to inputs, such as `{\"pay\": {\"amount\": 20}}`";
+        screen.aside().note("hint", hint);
+    }
+    let mut input = RetryInput {
+        run_id: run_of(&failed)?,
+        retried_by: api.principal.clone(),
+        reason,
+        confirm: (!confirm.is_empty()).then_some(confirm),
+        from,
+        inputs,
+    };
+    let asked = api.ask(OperationName::ExecutionRetry, &input).await;
+    let output: RetryOutput = match asked {
+        // Prompt only for unknown outcomes. The rejection itself lists steps that definitely completed.
+        Err(refused)
+            if is_in_doubt(&refused)
+                && failed.may_have_been_done.is_some()
+                && input.confirm.is_none()
+                && may_ask(screen) =>
+        {
+            let doubts: Vec<_> = in_doubt(&failed).collect();
+            if !is_confirmed(screen, &doubts) {
+                return Err(Failure::Unsuccessful("retry cancelled".to_owned()));
+            }
+            // Confirm only the steps that were shown, not any added since.
+            input.confirm = failed.may_have_been_done;
+            api.ask(OperationName::ExecutionRetry, &input).await?
+        }
+        Err(refused) if is_in_doubt(&refused) => {
+            let hint = if input.inputs.is_some() {
+                "repeat a completed step with `--confirm <step>`; resolve an unknown outcome before you change its inputs"
+            } else if failed.may_have_been_done.is_none() {
+                "repeat a completed step with `--confirm <step>`"
+            } else {
+                "record what happened with `execution resolve`, or repeat a step with `--confirm <step>`"
+            };
+            screen.aside().note("hint", hint);
+            return Err(refused);
+        }
+        answered => answered?,
+    };
+    screen.answer(&output, || {
+        let status = screen.state(output.status.as_str());
+        format!("retried  as run {}  {status}", output.run_id)
+    });
+    Ok(())
+}
+
+fn is_in_doubt(failure: &Failure) -> bool {
+    matches!(failure, Failure::Refused(refusal) if refusal.code == Code::MayHaveBeenDone.as_str())
+}
+
+fn may_ask(screen: Screen) -> bool {
+    !screen.is_json() && io::stdin().is_terminal() && io::stdout().is_terminal()
+}
+
+/// Prints the warnings about possible earlier effects and prompts whether to run again.
+fn is_confirmed(screen: Screen, doubts: &[String]) -> bool {
+    for doubt in doubts {
+        screen.line(&screen.alert(doubt));
+    }
+    let mut out = io::stdout().lock();
+    let mut answer = String::new();
+    let question = "Check whether the effect has happened. Run it again? [y/N] ";
+    let asked = write!(out, "{question}").and_then(|()| out.flush());
+    let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
+    read.is_ok() && matches!(answer.trim(), "y" | "Y" | "yes")
+}

@@ -1,0 +1,240 @@
+//! Fetches an execution and formats it as text.
+
+use client::{failure::found, votes::open_approvals};
+use contracts::{
+    operations::{
+        execution::{ExecutionRecord, StepStatus, StepSummary},
+        trace::StepValues,
+    },
+    schedule::Occurrence,
+};
+use terminal::screen::{Screen, count, plain, pretty};
+
+use crate::output::execution::{in_doubt, terms};
+
+/// Formats the inputs and output of a step.
+pub fn values(screen: Screen, values: &StepValues) -> String {
+    let mut lines = vec![screen.bold(&plain(values.step_id.as_str()))];
+    for (topic, value) in [
+        ("inputs", &values.inputs),
+        ("output", &values.output),
+        ("native result", &values.native),
+    ] {
+        let shown = value.as_ref().map(|value| pretty(value, "  "));
+        lines.extend(shown.map(|shown| format!("{topic}\n{shown}")));
+    }
+    if let Some(deviations) = &values.deviations {
+        lines.push("deviations from the output schema".to_owned());
+        lines.extend(found(deviations.iter()).map(|line| format!("  {line}")));
+    }
+    lines.join("\n")
+}
+
+/// Formats an execution as text.
+pub fn shown(screen: Screen, record: &ExecutionRecord) -> String {
+    let mut lines = Vec::new();
+    let mut say = |topic: &str, text: String| {
+        if !text.is_empty() {
+            lines.push(format!("{} {text}", screen.bold(&format!("{topic:<11}"))));
+        }
+    };
+    say("execution", record.execution_id.to_string());
+    for doubt in in_doubt(record) {
+        say("warning", screen.alert(&doubt));
+    }
+    say("status", screen.state(record.status.as_str()));
+    say(
+        "request",
+        record.text.as_deref().map(plain).unwrap_or_default(),
+    );
+    if let Some(actor) = &record.actor {
+        let channel = record
+            .channel_key
+            .as_deref()
+            .map(|key| format!(" via {}", plain(key)));
+        say(
+            "requester",
+            format!("{}{}", actor.id, channel.unwrap_or_default()),
+        );
+    }
+    if let Some(Occurrence { id, at, .. }) = &record.schedule {
+        say("schedule", format!("{id}, due at {at}"));
+    }
+    say("created", record.created_at.to_string());
+    say("updated", record.updated_at.to_string());
+    if let Some(hash) = &record.plan_hash {
+        say("plan", hash.to_string());
+    }
+    if let Some(verdict) = record.verdict {
+        let tier = record.risk_tier.map_or("", |tier| tier.as_str());
+        say(
+            "verdict",
+            format!(
+                "{}, risk {}",
+                screen.state(verdict.as_str()),
+                screen.state(tier)
+            ),
+        );
+    }
+    if let Some(failure) = &record.failure {
+        let message = failure
+            .message
+            .as_deref()
+            .map(|text| format!(": {}", plain(text)));
+        let text = format!("{}{}", plain(&failure.code), message.unwrap_or_default());
+        say("failure", screen.alert(&text));
+    }
+    for held in record.held.iter().flatten() {
+        let reason = plain(held.hold.reason.as_deref().unwrap_or("no reason given"));
+        let text = format!("placed by {}: {reason}", held.hold.placed_by);
+        say("hold", screen.waiting(&text));
+    }
+    for comment in record.comments.iter().flatten() {
+        let (by, at, text) = (&comment.by, comment.at, plain(&comment.text));
+        say("comment", format!("{by} at {at}: {text}"));
+    }
+    for finding in found(record.findings.iter().flatten()) {
+        say("finding", finding);
+    }
+    let steps = record.steps.as_deref().unwrap_or_default();
+    if !steps.is_empty() {
+        lines.push(String::new());
+        lines.push(steps_table(screen, steps));
+        let rules = steps.iter().filter_map(condition);
+        let rules: Vec<String> = rules.chain(undoing(record)).collect();
+        if !rules.is_empty() {
+            lines.push(String::new());
+            lines.extend(rules);
+        }
+        let waits = steps.iter().filter_map(awaited_worker);
+        let waits = waits.chain(steps.iter().filter_map(deviating));
+        let notes = (waits.map(|line| screen.waiting(&line)))
+            .chain(steps.iter().filter_map(corrected))
+            .chain(steps.iter().flat_map(repeated))
+            .chain(steps.iter().filter_map(resolved));
+        lines.extend(notes.flat_map(|note| [String::new(), note]));
+        for (step, approval) in open_approvals(steps) {
+            lines.push(String::new());
+            lines.push(format!(
+                "{} {}",
+                screen.waiting(&format!("`{step}` is waiting for approval:")),
+                plain(&approval.reason)
+            ));
+            lines.push(terms(approval));
+        }
+    }
+    lines.join("\n")
+}
+
+fn steps_table(screen: Screen, steps: &[StepSummary]) -> String {
+    let rows: Vec<_> = steps
+        .iter()
+        .filter(|step| is_told(step))
+        .map(|step| {
+            vec![
+                step.id.to_string(),
+                format!("{}@{}/{}", step.uses.key, step.uses.version, step.action),
+                step.status.as_str().to_owned(),
+                step.attempts.to_string(),
+                step.verdict
+                    .map_or("", |verdict| verdict.as_str())
+                    .to_owned(),
+                step.tier.map_or("", |tier| tier.as_str()).to_owned(),
+                step.error_code.clone().unwrap_or_default(),
+            ]
+        })
+        .collect();
+    let headings = [
+        "STEP", "USES", "STATUS", "ATTEMPTS", "VERDICT", "RISK", "ERROR",
+    ];
+    screen.table(&headings, &rows)
+}
+
+/// Returns whether a step is displayed. A compensation step is hidden until the rollback reaches it.
+fn is_told(step: &StepSummary) -> bool {
+    let is_left_out = step.status == StepStatus::Skipped && step.skipped_because.is_none();
+    let is_idle = is_left_out || step.status == StepStatus::Pending;
+    step.undoes.is_none() || !is_idle
+}
+
+/// Describes which steps are compensated if the run fails, and which are not.
+fn undoing(record: &ExecutionRecord) -> Vec<String> {
+    let steps = record.steps.iter().flatten();
+    let steps = steps.filter(|step| step.status == StepStatus::Pending);
+    let mut lines: Vec<String> = steps
+        .filter_map(|step| {
+            let did = format!("{}/{}", step.uses.key, step.action);
+            let undone = step.undoes.as_ref()?;
+            Some(format!(
+                "`{undone}` is compensated by {did} if the run fails"
+            ))
+        })
+        .collect();
+    if let Some(ids) = record.not_undone.as_ref().filter(|_| !lines.is_empty()) {
+        let ids: Vec<String> = ids.iter().map(|id| format!("`{id}`")).collect();
+        lines.push(format!("no compensation for {}", ids.join(", ")));
+    }
+    lines
+}
+
+/// Describes why a step was skipped, or else its condition.
+fn condition(step: &StepSummary) -> Option<String> {
+    let id = &step.id;
+    if !is_told(step) {
+        return None;
+    }
+    if let Some(reason) = &step.skipped_because {
+        return Some(format!("`{id}` was skipped: {}", plain(reason)));
+    }
+    let when = step.when.as_deref()?;
+    Some(format!("`{id}` has the condition {}", plain(when)))
+}
+
+/// Describes a step that is waiting for a worker and will run as soon as one connects.
+fn awaited_worker(step: &StepSummary) -> Option<String> {
+    let next = step.next_attempt_at?;
+    let is_awaited = step.error_code.as_deref() == Some("NO_WORKER");
+    is_awaited.then(|| {
+        let why = step.error_message.as_deref().map(plain).unwrap_or_default();
+        format!(
+            "`{}` is waiting for a worker: {why}; next attempt at {next}",
+            step.id
+        )
+    })
+}
+
+/// Warns about an output that was kept although it does not match its schema.
+fn deviating(step: &StepSummary) -> Option<String> {
+    let deviations = count(step.output_deviations?.into(), "deviation");
+    Some(format!(
+        "the output of `{}` has {deviations} from its schema: list them with `--payloads`",
+        step.id
+    ))
+}
+
+/// Describes who corrected a step's inputs.
+fn corrected(step: &StepSummary) -> Option<String> {
+    let said = step.corrected.as_ref()?;
+    let (by, at, reason) = (&said.by, said.at, plain(&said.reason));
+    Some(format!(
+        "{by} corrected the inputs of `{}` at {at}: {reason}",
+        step.id
+    ))
+}
+
+/// Describes the effects of the step's earlier runs.
+fn repeated(step: &StepSummary) -> impl Iterator<Item = String> {
+    let effects = step.earlier_effects.iter().flatten();
+    effects.map(|effect| format!("`{}`, in an earlier run: {}", step.id, effect.headline()))
+}
+
+/// Describes how an operator resolved a step.
+fn resolved(step: &StepSummary) -> Option<String> {
+    let said = step.resolved.as_ref()?;
+    let what = said.resolution.told();
+    let (by, at, reason) = (&said.by, said.at, plain(&said.reason));
+    Some(format!(
+        "{by} reported at {at} that `{}` {what}: {reason}",
+        step.id
+    ))
+}

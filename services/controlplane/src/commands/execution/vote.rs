@@ -1,0 +1,303 @@
+//! `execution approve|reject`: shows a pending step and casts a vote. The vote identifies what was shown, so that
+//! it cannot apply to anything else.
+
+use std::io::{self, IsTerminal as _, Write as _};
+
+use client::{
+    api::Api,
+    calls,
+    failure::Failure,
+    votes::{Ballot, ballot, cast_against, cast_for, find, open_approvals, readable_entries},
+};
+use contracts::{
+    ids::{ExecutionId, StepId},
+    operations::approval::{self, ApprovalSummary},
+    plan::Status,
+    position::Positions,
+    registry::OperationName,
+    wording::count,
+};
+use host::clock::{Ambient as _, System};
+use terminal::{
+    screen::{Screen, pretty, shortened},
+    session::{Global, Session},
+};
+
+use crate::{
+    arguments::said,
+    output::{
+        approval::{PAGE, weighed},
+        execution::{effect, named, terms},
+    },
+};
+
+/// The number of pinned digest characters shown: enough to distinguish builds of a skill.
+const PIN_CHARS: usize = 20;
+
+#[derive(Debug, clap::Args)]
+pub struct Approve {
+    /// Execution ID, as shown by `execution list --status blocked`
+    execution: ExecutionId,
+    /// Step to approve; optional if only one step is pending
+    step: Option<StepId>,
+    /// Approve every step of the execution that is waiting for your vote
+    #[arg(long, conflicts_with = "step")]
+    all: bool,
+    /// Note to record in the audit trail
+    #[arg(long, alias = "reason")]
+    note: Option<String>,
+    /// Skip the confirmation prompt; required with `--json` or without a terminal
+    #[arg(long, short)]
+    yes: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Reject {
+    /// Execution ID, as shown by `execution list --status blocked`
+    execution: ExecutionId,
+    /// Step to reject; optional if only one step is pending
+    step: Option<StepId>,
+    /// Reason for the rejection, recorded in the audit trail and shown to the requester
+    #[arg(long, alias = "note", value_parser = said)]
+    reason: String,
+    /// Skip the confirmation prompt; required with `--json` or without a terminal
+    #[arg(long, short)]
+    yes: bool,
+}
+
+pub async fn approve(approve: Approve, global: &Global) -> Result<(), Failure> {
+    let session = global.session("approver")?;
+    if approve.all {
+        return approve_all(approve, &session).await;
+    }
+    let ballot = find(&session.api, approve.execution, approve.step.as_ref(), None).await?;
+    ask(&session, &ballot, "approve", approve.yes).await?;
+    let output = cast_for(&session.api, &ballot, approve.note).await?;
+    let screen = session.screen;
+    let mut votes = ballot.approval.votes.iter();
+    let is_repeated = votes.any(|vote| vote.by == session.api.principal);
+    let given = ballot.approval.votes.len() + usize::from(!is_repeated);
+    let missing = u64::from(ballot.approval.quorum).saturating_sub(given as u64);
+    let pending = if missing > 0 && output.status == Status::Blocked {
+        format!(": the step needs {}", count(missing, "more vote"))
+    } else {
+        String::new()
+    };
+    screen.answer(&output, || {
+        format!(
+            "{}  execution {}{pending}",
+            screen.good(if is_repeated {
+                "already approved by you"
+            } else {
+                "approved"
+            }),
+            screen.state(output.status.as_str())
+        )
+    });
+    Ok(())
+}
+
+/// Approves every step that is waiting for the caller's vote, after a single confirmation. Each vote is tied to the
+/// inputs that were shown, so a step that has changed since is not approved.
+async fn approve_all(approve: Approve, session: &Session) -> Result<(), Failure> {
+    let (api, screen) = (&session.api, session.screen);
+    let mut waiting = listed(api, approve.execution, None, false).await?;
+    waiting.retain(|item| item.may_vote);
+    waiting.sort_by(|a, b| a.step_id.cmp(&b.step_id));
+    let steps: Vec<StepId> = waiting.iter().map(|item| item.step_id.clone()).collect();
+    if steps.is_empty() {
+        return Err(Failure::Unsuccessful(format!(
+            "no step is waiting for your vote: run `approvals --execution {} --all` to see steps waiting \
+             for other approvers",
+            approve.execution
+        )));
+    }
+    let found = calls::execution(api, approve.execution, None).await?;
+    let entries = readable_entries(api, approve.execution, None).await?;
+    let ballots = steps
+        .iter()
+        .map(|id| ballot(&found, entries.as_deref(), id));
+    let ballots: Vec<Ballot> = ballots.collect::<Result<_, _>>()?;
+    if !screen.is_json() {
+        for ballot in &ballots {
+            screen.line(&format!(
+                "{}\n",
+                shown(screen, ballot, of(&waiting, ballot))
+            ));
+        }
+    }
+    let what = match ballots.len() {
+        1 => "this step".to_owned(),
+        count => format!("these {count} steps"),
+    };
+    confirm(screen, "approve", &what, approve.yes)?;
+    let mut refused = 0;
+    for ballot in &ballots {
+        let step = &ballot.step.id;
+        match cast_for(api, ballot, approve.note.clone()).await {
+            Ok(output) => screen.answer(&output, || format!("{}  {step}", screen.good("approved"))),
+            // Another approver may have decided the step in the meantime.
+            Err(Failure::Refused(refusal)) => {
+                refused += 1;
+                screen.answer(&refusal, || {
+                    format!("{}  {step}: {}", screen.alert("failed"), refusal.detail)
+                });
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    let open = open_approvals(found.execution.steps.as_deref().unwrap_or_default());
+    let others = open.filter(|(id, _)| !steps.contains(id)).count();
+    if others > 0 && !screen.is_json() {
+        screen.line(&format!(
+            "still waiting for other approvers: {}; run `approvals --execution {} --all` to list them",
+            count(others as u64, "step"),
+            approve.execution
+        ));
+    }
+    if refused > 0 {
+        return Err(Failure::Unsuccessful(format!(
+            "{refused} of {} votes were not accepted",
+            ballots.len()
+        )));
+    }
+    Ok(())
+}
+
+pub async fn reject(reject: Reject, global: &Global) -> Result<(), Failure> {
+    let session = global.session("approver")?;
+    let ballot = find(&session.api, reject.execution, reject.step.as_ref(), None).await?;
+    ask(&session, &ballot, "reject", reject.yes).await?;
+    let output = cast_against(&session.api, &ballot, reject.reason).await?;
+    let screen = session.screen;
+    screen.answer(&output, || {
+        format!(
+            "{}  execution {}",
+            screen.alert("rejected"),
+            screen.state(output.status.as_str())
+        )
+    });
+    Ok(())
+}
+
+/// Fetches an execution's pending approvals, which include each step's amount and possible duplicates. Unless `all`
+/// is set, returns only those waiting for the caller's vote.
+async fn listed(
+    api: &Api,
+    execution: ExecutionId,
+    at_least: Option<Positions>,
+    all: bool,
+) -> Result<Vec<ApprovalSummary>, Failure> {
+    let input = approval::ListInput {
+        all: all.then_some(true),
+        execution_id: Some(execution),
+        limit: Some(PAGE),
+        cursor: None,
+        at_least,
+    };
+    let asked = api.ask(OperationName::ApprovalList, &input);
+    let output: approval::ListOutput = asked.await?;
+    Ok(output.items)
+}
+
+/// Finds the approval that matches a ballot. Returns `None` if its step is no longer pending.
+fn of<'a>(listed: &'a [ApprovalSummary], ballot: &Ballot) -> Option<&'a ApprovalSummary> {
+    let mut items = listed.iter();
+    items.find(|item| item.approval.block_id == ballot.approval.block_id)
+}
+
+/// Formats the details of the step being voted on.
+fn shown(screen: Screen, ballot: &Ballot, listed: Option<&ApprovalSummary>) -> String {
+    let Ballot {
+        record,
+        step,
+        approval,
+        position: _,
+        seen,
+    } = ballot;
+    let mut lines = Vec::new();
+    let mut say = |topic: &str, text: String| lines.push(screen.told(topic, &text));
+    say("request", record.text.clone().unwrap_or_default());
+    if let Some(actor) = &record.actor {
+        say("requester", named(actor));
+    }
+    say(
+        "step",
+        format!(
+            "{}: {}@{}/{}",
+            step.id, step.uses.key, step.uses.version, step.action
+        ),
+    );
+    let pin = step.uses.digest.to_string();
+    say("pinned", shortened(&pin, PIN_CHARS));
+    if let Some(facts) = seen.as_ref().and_then(|seen| seen.facts.as_ref()) {
+        say("publisher", facts.publisher.clone());
+        say("effect", effect(facts.effect).to_owned());
+    }
+    say("reason", approval.reason.clone());
+    if let Some(tier) = step.tier {
+        say("risk", tier.as_str().to_owned());
+    }
+    say("plan hash", approval.plan_hash.to_string());
+    match seen {
+        Some(seen) => {
+            // Show the inputs in full, without wrapping.
+            let inputs = pretty(&seen.inputs, &" ".repeat(12));
+            lines.push(format!(
+                "{} {}",
+                screen.bold("inputs     "),
+                inputs.trim_start()
+            ));
+        }
+        None => say(
+            "inputs",
+            format!(
+                "hidden (requires the `trace.payloads` grant); digest {}",
+                approval.inputs_digest
+            ),
+        ),
+    }
+    lines.extend(
+        listed
+            .into_iter()
+            .flat_map(|it| weighed(screen, it, System.now())),
+    );
+    lines.push(screen.told("votes", terms(approval).trim_start()));
+    lines.join("\n")
+}
+
+async fn ask(session: &Session, ballot: &Ballot, verb: &str, yes: bool) -> Result<(), Failure> {
+    let screen = session.screen;
+    // JSON mode shows no details and requires `--yes`.
+    if !screen.is_json() {
+        let (execution, at_least) = (ballot.record.execution_id, ballot.position.clone());
+        let listed = listed(&session.api, execution, at_least, true).await?;
+        screen.line(&shown(screen, ballot, of(&listed, ballot)));
+        let active = client::calls::policy(&session.api, None, None).await;
+        if active.is_ok_and(|it| it.summary.answered_at > ballot.step.blocked_at) {
+            let warning = "policy has changed since this request, so it may still deny the step or require other votes";
+            screen.line(&screen.waiting(&format!("warning: {warning}")));
+        }
+    }
+    confirm(screen, verb, "this", yes)
+}
+
+/// Prompts for confirmation of the vote, unless `yes` is set.
+fn confirm(screen: Screen, verb: &str, what: &str, yes: bool) -> Result<(), Failure> {
+    if yes {
+        return Ok(());
+    }
+    if screen.is_json() || !io::stdin().is_terminal() || !io::stdout().is_terminal() {
+        return Err(Failure::Usage(format!(
+            "cannot prompt for confirmation, so no vote was cast: pass `--yes` to {verb} without a prompt"
+        )));
+    }
+    let mut out = io::stdout().lock();
+    let mut answer = String::new();
+    let asked = write!(out, "{verb} {what}? [y/N] ").and_then(|()| out.flush());
+    let read = asked.and_then(|()| io::stdin().read_line(&mut answer));
+    match (read, answer.trim()) {
+        (Ok(_), "y" | "Y" | "yes") => Ok(()),
+        (Ok(_) | Err(_), _) => Err(Failure::Unsuccessful("no vote was cast".to_owned())),
+    }
+}

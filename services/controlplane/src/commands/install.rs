@@ -1,0 +1,185 @@
+//! `install`, the only command that creates streams, and `broker-config`, which prints the matching broker
+//! configuration.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use client::{context::NatsTls, failure::Failure};
+use contracts::ids::WorkspaceId;
+use edge::principals::Document;
+use journal::{
+    broker::{ServerConfig, ServerTls},
+    jetstream::{ConnectOptions, InstallOptions, Installed},
+    layout::StreamCount,
+};
+use ops::{
+    install::{Survives, Switch, done, install, stream_count},
+    users::{Heard, INSTALLER, Known, Passwords, callers, users},
+};
+use serde_json::json;
+use terminal::{
+    screen::{Screen, put},
+    session::Global,
+};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Broker URL, or a comma-separated list of URLs
+    #[arg(long, value_name = "URL")]
+    nats_url: String,
+    /// Broker user to install as
+    #[arg(long, default_value = INSTALLER, value_name = "NAME", requires = "nats_password_file")]
+    nats_user: String,
+    /// File that contains the user's password or NATS JWT credentials (`.creds`)
+    #[arg(long, value_name = "FILE")]
+    nats_password_file: Option<PathBuf>,
+    #[command(flatten)]
+    nats_tls: NatsTls,
+    /// Number of streams to partition executions across: 1, 2, 4, 8, 16, 32 or 64. It cannot be changed later
+    #[arg(long, default_value = "1", value_parser = stream_count)]
+    streams: StreamCount,
+    /// Number of replicas of each stream: 1, or 3 on a cluster; defaults to the current setting, or 1 for a new log
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u8).range(1..=5))]
+    replicas: Option<u8>,
+    /// Durability that every server must be configured for. The broker does not report it, so this only prints a
+    /// reminder; `controlplane broker-config` generates the configuration
+    #[arg(long, value_enum, default_value_t = Survives::Disk)]
+    durability: Survives,
+    /// Republish stored events under `events.` for read-only subscribers; defaults to the current setting, or off
+    /// for a new log
+    #[arg(long, value_enum, value_name = "on|off", num_args = 0..=1, default_missing_value = "on", hide_possible_values = true)]
+    republish: Option<Switch>,
+    /// Principals file that intake reads; each workspace in it gets an inbox for intents published over NATS
+    #[arg(long, value_name = "FILE")]
+    principals: Option<PathBuf>,
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let mut options = ConnectOptions::new(&args.nats_url, &args.nats_user)
+        .streams(args.streams)
+        .tls(args.nats_tls.options()?);
+    if let Some(file) = &args.nats_password_file {
+        let password = fs::read_to_string(file).map_err(|error| {
+            Failure::Usage(format!("cannot read `{}`: {error}", file.display()))
+        })?;
+        options = options.credentials(&args.nats_user, password.trim_end());
+    }
+    let asked = InstallOptions {
+        replicas: args.replicas,
+        republish: args.republish.map(Switch::is_on),
+        inboxes: document(args.principals.as_deref())?.workspaces(),
+        ..InstallOptions::new(args.streams)
+    };
+    let installed = install(&options, asked).await?;
+    tell(global.screen(), &args, &installed);
+    Ok(())
+}
+
+fn tell(screen: Screen, args: &Args, installed: &Installed) {
+    let report = json!({
+        "made": installed.made,
+        "changed": installed.changed,
+        "removed": installed.removed,
+        "streams": args.streams.get(),
+        "replicas": installed.replicas,
+        "durability": args.durability,
+    });
+    screen.answer(&report, || {
+        let made = done(installed);
+        let durability = match args.durability {
+            Survives::Process => "durability process: the broker's default settings are sufficient",
+            Survives::Disk => {
+                "durability disk: every server needs nats-server 2.15 or newer and `sync_interval: always` \
+                 in its `jetstream` block, and every service needs `CONTROL_PLANE_DURABILITY=disk` in its \
+                 environment"
+            }
+        };
+        format!("{made}\n{durability}")
+    });
+}
+
+#[derive(Debug, clap::Args)]
+pub struct BrokerConfigArgs {
+    /// Directory with one password file per broker user; missing passwords are generated
+    #[arg(long, value_name = "DIR")]
+    passwords: PathBuf,
+    #[arg(long, default_value = "127.0.0.1:4222")]
+    listen: String,
+    /// Directory where the broker stores streams
+    #[arg(long, value_name = "DIR")]
+    store: String,
+    #[arg(long, default_value = "1", value_parser = stream_count)]
+    streams: StreamCount,
+    #[arg(long, value_enum, default_value_t = Survives::Disk)]
+    durability: Survives,
+    /// Workspace whose skills the worker serves
+    #[arg(long, default_value = "demo")]
+    workspace: WorkspaceId,
+    /// Entry point that the worker serves, as in `entryPoint: nats:<name>`; may be repeated
+    #[arg(long, value_name = "NAME")]
+    serves: Vec<String>,
+    /// Principals file that intake and the projector read; each principal in it can connect over NATS
+    #[arg(long, value_name = "FILE")]
+    principals: Option<PathBuf>,
+    /// Path on the broker's host to its certificate chain (PEM); if set, the broker accepts only TLS connections
+    #[arg(long, value_name = "FILE", requires = "tls_key")]
+    tls_cert: Option<String>,
+    /// Private key of the broker's certificate
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    tls_key: Option<String>,
+    /// Require client certificates issued by the CAs in this file
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    tls_client_ca: Option<String>,
+    /// Add an `events-reader` user that can only subscribe to republished events, in the given workspace or in all
+    /// workspaces
+    #[arg(
+        long,
+        value_name = "WORKSPACE",
+        num_args = 0..=1,
+        default_missing_value = Heard::EVERYWHERE,
+        hide_default_value = true,
+        value_parser = Heard::parse
+    )]
+    events_reader: Option<Heard>,
+}
+
+/// Prints a broker configuration with a least-privilege user for each service and an account for each principal.
+pub fn broker_config(args: &BrokerConfigArgs) -> Result<(), Failure> {
+    fs::create_dir_all(&args.passwords)
+        .with_context(|| format!("cannot create `{}`", args.passwords.display()))?;
+    let passwords = Passwords(args.passwords.clone());
+    let principals = document(args.principals.as_deref())?;
+    let known = Known {
+        principals: &principals,
+        streams: args.streams,
+        workspace: &args.workspace,
+        serves: &args.serves,
+        events_reader: args.events_reader.clone(),
+    };
+    let config = ServerConfig {
+        listen: args.listen.clone(),
+        data_directory: args.store.clone(),
+        durability: args.durability.durability(),
+        tls: args
+            .tls_cert
+            .clone()
+            .zip(args.tls_key.clone())
+            .map(|(cert_file, key_file)| ServerTls {
+                cert_file,
+                key_file,
+                client_ca_file: args.tls_client_ca.clone(),
+            }),
+        users: users(&passwords, &known)?,
+        callers: callers(&passwords, &principals)?,
+    };
+    put(config.render().trim_end());
+    Ok(())
+}
+
+fn document(file: Option<&Path>) -> Result<Document, Failure> {
+    let document = file.map(Document::read).transpose();
+    Ok(document.map_err(anyhow::Error::new)?.unwrap_or_default())
+}

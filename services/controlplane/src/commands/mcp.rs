@@ -1,0 +1,80 @@
+//! `mcp`: serves installed actions to agents over the Model Context Protocol.
+
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
+
+use client::{
+    api::{Api, Bare, client_at},
+    failure::Failure,
+};
+use edge::config::names;
+use mcp::{
+    call::{WAIT_S_DEFAULT, WAIT_S_MAX},
+    http::{self, Place},
+};
+use terminal::{
+    listener::{Encryption, listen},
+    session::Global,
+    stop::Stop,
+};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Serve agents over HTTP at this address, each with its own token; defaults to standard input and output
+    #[arg(long, value_name = "ADDRESS", value_parser = listen)]
+    listen: Option<SocketAddr>,
+    #[command(flatten)]
+    encryption: Encryption,
+    /// Write the listen address to this file once the server is ready
+    #[arg(long, value_name = "FILE", env = names::ADDRESS_FILE, hide_env_values = true)]
+    address_file: Option<PathBuf>,
+    /// URL of the control plane, for running without a context [default: from the context]
+    #[arg(long, value_name = "URL", requires = "listen")]
+    url: Option<String>,
+    /// CA certificates used to verify the control plane [default: the system's trusted CAs]
+    #[arg(long, value_name = "FILE", requires = "url")]
+    ca_file: Option<PathBuf>,
+    /// URL that agents use to reach this server, if it differs from the control plane's
+    #[arg(long, value_name = "URL", requires = "listen")]
+    public_url: Option<String>,
+    /// Identity provider whose tokens are accepted; may be repeated
+    #[arg(long, value_name = "URL", requires = "listen")]
+    identity_provider: Vec<String>,
+    /// How long a call waits for approval before it is reported as pending; keep this below the client's timeout
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        default_value_t = WAIT_S_DEFAULT,
+        value_parser = clap::value_parser!(u64).range(..=WAIT_S_MAX)
+    )]
+    wait: u64,
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let wait = Duration::from_secs(args.wait);
+    if let Some(listen) = args.listen {
+        let tls = args.encryption.load(Some(listen))?;
+        let (bare, url) = if let Some(url) = args.url {
+            let url = url.trim_end_matches('/').to_owned();
+            let tls = outbound::Tls {
+                ca_file: args.ca_file,
+                ..outbound::Tls::default()
+            };
+            let http = client_at(&url, tls)?;
+            (Bare::new(http, url.clone(), url.clone()), url)
+        } else {
+            let context = global.context()?;
+            (Api::bare(&context, "")?, context.url)
+        };
+        let stop = Stop::on_signals()?;
+        let public = args.public_url.unwrap_or(url);
+        let door = http::Door::new(bare, &public, args.identity_provider)?.with_wait(wait);
+        let place = Place {
+            listen,
+            tls,
+            address_file: args.address_file,
+        };
+        return http::serve(door, place, global.screen(), stop.asked()).await;
+    }
+    let session = global.session("submitter")?;
+    mcp::stdio::serve(session.api, wait).await
+}

@@ -1,0 +1,127 @@
+//! `notice set|list|test`: manages notifications about pending work and failures.
+
+use std::path::{Path, PathBuf};
+
+use client::failure::Failure;
+use contracts::{
+    ids::DestinationName,
+    notice::{Destination, DestinationState, NoticeRule},
+    operations::notice::{ListInput, ListOutput, SetOutput, TestInput, TestOutput},
+    problem::Code,
+    registry::OperationName,
+};
+use serde_json::Value;
+use terminal::{
+    screen::{Screen, plain},
+    session::Global,
+};
+
+const NO_NOTIFIER: &str = "no notifier responded: notifications are not sent until you start one, for example with `up --notices FILE`";
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Replace the rules that route events to notification destinations
+    Set {
+        /// Rules file, such as `{"rules": [{"on": ["approval.waits"], "to": ["approvers"]}]}`
+        file: PathBuf,
+    },
+    /// List the notification rules and the status of their destinations
+    List,
+    /// Send a test notification to a destination
+    Test {
+        /// Destination name, as configured by the operator
+        destination: DestinationName,
+    },
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let (api, screen) = (&session.api, session.screen);
+    match command {
+        Command::Set { file } => {
+            let output: SetOutput = api.ask(OperationName::NoticeSet, &read(&file)?).await?;
+            screen.answer(&output, || {
+                let standing = output.destinations.as_ref().map_or_else(
+                    || screen.waiting(&format!("the rules were saved, but {NO_NOTIFIER}")),
+                    |destinations| standing(screen, destinations),
+                );
+                format!("{}\n\n{standing}", told(screen, &output.rules))
+            });
+            Ok(())
+        }
+        Command::List => {
+            let output: ListOutput = api.ask(OperationName::NoticeList, &ListInput {}).await?;
+            screen.answer(&output, || {
+                if output.rules.is_empty() {
+                    return "no notification rules: add some with `notice set`".to_owned();
+                }
+                let standing = standing(screen, &output.destinations);
+                format!("{}\n\n{standing}", told(screen, &output.rules))
+            });
+            Ok(())
+        }
+        Command::Test { destination } => {
+            let input = TestInput { destination };
+            let sent: Result<TestOutput, _> = api.ask(OperationName::NoticeTest, &input).await;
+            if let Err(Failure::Refused(refusal)) = &sent
+                && refusal.code == Code::OutcomePending.as_str()
+            {
+                return Err(Failure::Unsuccessful(NO_NOTIFIER.to_owned()));
+            }
+            let output = sent?;
+            let Destination {
+                name, state, error, ..
+            } = &output.destination;
+            screen.answer(&output, || match state {
+                DestinationState::Ready => {
+                    format!("{}  {name} accepted the notification", screen.good("sent"))
+                }
+                DestinationState::Failing | DestinationState::Unknown => {
+                    let why = error.as_deref().unwrap_or_default();
+                    format!("{}  {name}: {}", screen.alert("failed"), plain(why))
+                }
+            });
+            match state {
+                DestinationState::Ready => Ok(()),
+                DestinationState::Failing | DestinationState::Unknown => {
+                    Err(Failure::Unsuccessful(
+                        "the test notification was not delivered to every recipient".to_owned(),
+                    ))
+                }
+            }
+        }
+    }
+}
+
+/// Reads the rules without validating them. The server reports all validation errors.
+fn read(file: &Path) -> Result<Value, Failure> {
+    terminal::input::InputText::file(file)?.value()
+}
+
+fn told(screen: Screen, rules: &[NoticeRule]) -> String {
+    let rows: Vec<_> = rules
+        .iter()
+        .map(|rule| {
+            let on: Vec<_> = rule.on.iter().map(|it| it.as_str()).collect();
+            let to: Vec<_> = rule.to.iter().map(DestinationName::as_str).collect();
+            vec![on.join(", "), to.join(", ")]
+        })
+        .collect();
+    screen.table(&["ON", "TO"], &rows)
+}
+
+fn standing(screen: Screen, destinations: &[Destination]) -> String {
+    let rows: Vec<_> = destinations
+        .iter()
+        .map(|it| {
+            vec![
+                it.name.to_string(),
+                it.kind.map_or("", |kind| kind.as_str()).to_owned(),
+                it.state.as_str().to_owned(),
+                it.since.to_string(),
+                it.error.as_deref().map(plain).unwrap_or_default(),
+            ]
+        })
+        .collect();
+    screen.table(&["DESTINATION", "KIND", "STATE", "SINCE", "ERROR"], &rows)
+}

@@ -1,0 +1,342 @@
+//! `policy activate|simulate|check|explain|list|get|default`
+//!
+//! * [`files`]: reads and writes bundle files
+//! * [`simulate`]: evaluates past executions against a bundle
+
+mod files;
+mod simulate;
+
+use std::path::{Path, PathBuf};
+
+use client::{
+    api::Api,
+    calls::{activate_policy, policy},
+    failure::Failure,
+};
+use contracts::{
+    bundle::{Bundle, BundleFinding},
+    canonical::Digest,
+    ids::{ExecutionId, StepId},
+    operations::policy::{
+        BundleSummary, ExplainInput, ExplainOutput, ListInput, ListOutput, Reevaluation,
+    },
+    position::Positions,
+    registry::OperationName,
+    time::Timestamp,
+};
+use ops::approvers;
+use serde_json::{Value, json};
+use terminal::{
+    screen::{Screen, count, plain, pretty},
+    session::Global,
+};
+
+use crate::output::policy_references;
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Activate a policy bundle
+    Activate {
+        /// A directory with `*.cedar` files and `bundle.json` (thresholds, trust), a single JSON bundle file, or a
+        /// hash from `policy list`
+        bundle: String,
+    },
+    /// Evaluate past executions against a bundle and report the verdicts that would change
+    Simulate(simulate::Args),
+    /// Validate a bundle and, if a control plane is reachable, check its references to installed skills
+    Check {
+        /// A directory with `*.cedar` files and `bundle.json`, or a single JSON bundle file
+        bundle: PathBuf,
+    },
+    /// Explain the verdict on a plan or step
+    Explain {
+        /// Execution ID
+        execution: ExecutionId,
+        /// Step to explain; defaults to the whole plan
+        step: Option<StepId>,
+        /// Include the facts that the policies were evaluated on
+        #[arg(long)]
+        facts: bool,
+    },
+    /// List submitted bundles, newest first
+    List {
+        /// Maximum number of bundles to list
+        #[arg(long, default_value_t = 20)]
+        limit: u32,
+        /// Return data at least as recent as this log position, taken from an earlier response
+        #[arg(long, value_name = "POSITION")]
+        at_least: Option<Positions>,
+    },
+    /// Show a bundle as it was submitted
+    Get {
+        /// Bundle hash, as shown by `policy list`; defaults to the active bundle
+        hash: Option<Digest>,
+        /// Write the bundle to this directory, so that you can edit and activate it
+        #[arg(long, value_name = "DIR")]
+        write: Option<PathBuf>,
+        /// Return data at least as recent as this log position, taken from an earlier response
+        #[arg(long, value_name = "POSITION")]
+        at_least: Option<Positions>,
+    },
+    /// Show the default bundle included in this build
+    Default {
+        /// Write the bundle to this directory, so that you can edit and activate it
+        #[arg(long, value_name = "DIR")]
+        write: Option<PathBuf>,
+    },
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+    match command {
+        Command::Activate { bundle } => {
+            let session = global.session("admin")?;
+            let bundle = named(&session.api, &bundle).await?;
+            let screen = session.screen;
+            let unknown = policy_references::warnings(&session.api, &bundle).await;
+            for warning in warnings(&bundle, global).into_iter().chain(unknown) {
+                screen.line(&screen.waiting(&format!("warning: {warning}")));
+            }
+            let output = activate_policy(&session.api, bundle).await?;
+            screen.answer(&output, || {
+                format!("{}  {}", screen.good("activated"), output.hash)
+            });
+            Ok(())
+        }
+        Command::Simulate(args) => simulate::run(args, global).await,
+        Command::Check { bundle } => check(global, &files::read(&bundle)?).await,
+        Command::Explain {
+            execution,
+            step,
+            facts,
+        } => {
+            let session = global.session("admin")?;
+            let output = explain(&session.api, execution, step).await?;
+            let screen = session.screen;
+            screen.answer(&output, || explained(screen, &output, facts));
+            Ok(())
+        }
+        Command::List { limit, at_least } => list(global, limit, at_least).await,
+        Command::Get {
+            hash,
+            write,
+            at_least,
+        } => {
+            let session = global.session("admin")?;
+            let output = policy(&session.api, hash, at_least).await?;
+            if let Some(directory) = write {
+                return files::write(global, &directory, &output.bundle);
+            }
+            let screen = session.screen;
+            screen.answer(&output, || {
+                let summary = shown(screen, &output.summary);
+                let found = output.findings.iter().map(|it| finding(screen, it));
+                let lines: Vec<_> = [summary].into_iter().chain(found).collect();
+                format!("{}\n\n{}", lines.join("\n"), texts(&output.bundle))
+            });
+            Ok(())
+        }
+        Command::Default { write } => default(global, write.as_deref()),
+    }
+}
+
+/// Fetches a bundle by hash, or reads it from files.
+async fn named(api: &Api, name: &str) -> Result<Bundle, Failure> {
+    let path = Path::new(name);
+    match name.parse() {
+        Ok(hash) if !path.exists() => Ok(policy(api, Some(hash), None).await?.bundle),
+        Ok(_) | Err(_) => files::read(path),
+    }
+}
+
+async fn list(global: &Global, limit: u32, at_least: Option<Positions>) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let input = ListInput {
+        limit: Some(limit),
+        cursor: None,
+        at_least,
+    };
+    let output: ListOutput = session.api.ask(OperationName::PolicyList, &input).await?;
+    let screen = session.screen;
+    screen.answer(&output, || {
+        let row = |item: &BundleSummary| {
+            let instant = |at: Option<Timestamp>| at.map_or(String::new(), |at| at.to_string());
+            vec![
+                item.status.as_str().to_owned(),
+                item.requested_by.to_string(),
+                instant(item.answered_at),
+                instant(item.replaced_at),
+                item.hash.to_string(),
+            ]
+        };
+        let rows: Vec<_> = output.items.iter().map(row).collect();
+        let headings = ["STATUS", "REQUESTED BY", "FROM", "UNTIL", "HASH"];
+        let table = screen.table(&headings, &rows);
+        let told = format!("{} of {}", rows.len(), output.total);
+        format!("{table}\n{}", screen.faint(&told))
+    });
+    Ok(())
+}
+
+fn shown(screen: Screen, bundle: &BundleSummary) -> String {
+    let by = plain(bundle.requested_by.as_str());
+    let (status, at) = (bundle.status.as_str(), bundle.requested_at);
+    format!(
+        "{}  {}\nrequested by {by} at {at}",
+        screen.state(status),
+        bundle.hash
+    )
+}
+
+/// Formats the policies, each headed by its file name.
+fn texts(bundle: &Bundle) -> String {
+    let policies = bundle.policies.iter();
+    let texts: Vec<_> = policies
+        .map(|(name, text)| {
+            let lines: Vec<_> = text.lines().map(plain).collect();
+            format!("// {}\n{}\n", plain(name), lines.join("\n"))
+        })
+        .collect();
+    texts.join("\n")
+}
+
+fn finding(screen: Screen, found: &BundleFinding) -> String {
+    let (path, code) = (plain(&found.path), screen.alert(&found.code));
+    format!("{path}  {code}  {}", plain(&found.message))
+}
+
+async fn check(global: &Global, bundle: &Bundle) -> Result<(), Failure> {
+    let screen = global.screen();
+    let mut findings = ::policy::bounds::findings(bundle);
+    if findings.is_empty() {
+        let loaded = ::policy::engine::Engine::load(bundle);
+        findings = loaded.err().unwrap_or_default();
+    }
+    let hash = bundle.hash().ok();
+    let mut warnings = warnings(bundle, global);
+    if findings.is_empty() {
+        warnings.extend(policy_references::if_reachable(global, bundle).await);
+    }
+    let limits = ::policy::limits::told::of_bundle(bundle);
+    let report =
+        json!({ "hash": hash, "findings": findings, "warnings": warnings, "limits": limits });
+    screen.answer(&report, || {
+        let mut lines: Vec<_> = warnings.iter().map(|it| screen.waiting(it)).collect();
+        for found in &findings {
+            lines.push(finding(screen, found));
+        }
+        if let (Some(hash), true) = (hash, findings.is_empty()) {
+            let policies = count(bundle.policies.len() as u64, "file");
+            lines.push(format!("{}  {hash}, {policies}", screen.good("valid")));
+            lines.extend(
+                limits
+                    .iter()
+                    .map(|it| format!("{}  {it}", screen.bold("limit"))),
+            );
+        }
+        lines.join("\n")
+    });
+    if findings.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::Unsuccessful(
+        "the bundle is invalid and would be rejected".to_owned(),
+    ))
+}
+
+/// Prints or writes the default bundle, set to trust the keys of this control plane's publishers.
+fn default(global: &Global, write: Option<&Path>) -> Result<(), Failure> {
+    let mut bundle = ::policy::shipped::default_bundle();
+    let keys = global.context().ok().and_then(|context| context.keys);
+    if let Some(keys) = keys {
+        bundle.trust = ops::keys::trust_of(&keys)?;
+    }
+    if let Some(directory) = write {
+        return files::write(global, directory, &bundle);
+    }
+    global.screen().answer(&bundle, || texts(&bundle));
+    Ok(())
+}
+
+/// Returns warnings about omissions that are valid but may be unintentional.
+fn warnings(bundle: &Bundle, global: &Global) -> Vec<String> {
+    let policies = bundle.policies.is_empty();
+    let policies = policies.then_some("this bundle has no policies, so it denies everything");
+    let trust = bundle.trust.publishers.is_empty();
+    let trust =
+        trust.then_some("this bundle trusts no publishers, so no skills can be installed and installed skills are denied");
+    let lacks = policies.into_iter().chain(trust).map(str::to_owned);
+    lacks.chain(approvers::approvers(bundle, global)).collect()
+}
+
+pub async fn explain(
+    api: &Api,
+    execution_id: ExecutionId,
+    step_id: Option<StepId>,
+) -> Result<ExplainOutput, Failure> {
+    let input = ExplainInput {
+        execution_id,
+        step_id,
+        at_least: None,
+    };
+    api.ask(OperationName::PolicyExplain, &input).await
+}
+
+fn explained(screen: Screen, output: &ExplainOutput, facts: bool) -> String {
+    let mut lines = vec![format!(
+        "{} {}, risk {}",
+        screen.bold("verdict    "),
+        screen.state(output.verdict.as_str()),
+        screen.state(output.risk_tier.as_str())
+    )];
+    for reason in output.reasons.iter().flatten() {
+        lines.push(format!("{} {}", screen.bold("reason     "), plain(reason)));
+    }
+    lines.push(format!(
+        "{} {}",
+        screen.bold("bundle     "),
+        plain(&output.policy_version)
+    ));
+    if let Some(again) = &output.reevaluation {
+        lines.push(format!(
+            "{} {}",
+            screen.bold("reevaluated"),
+            judged_again(screen, again)
+        ));
+    }
+    for policy in output.policies.iter().flatten() {
+        lines.push(String::new());
+        lines.push(screen.bold(&plain(&policy.id)));
+        for (name, said) in policy.annotations.iter().flatten() {
+            lines.push(screen.faint(&format!("  @{}: {}", plain(name), plain(said))));
+        }
+        for line in policy.text.as_deref().unwrap_or_default().lines() {
+            lines.push(format!("  {}", plain(line)));
+        }
+    }
+    if let Some(seen) = output.facts.as_ref().filter(|_| facts) {
+        lines.push(String::new());
+        lines.push(screen.bold("facts"));
+        lines.push(pretty(&Value::Object(seen.clone()), "  "));
+    }
+    lines.join("\n")
+}
+
+fn judged_again(screen: Screen, again: &Reevaluation) -> String {
+    match (again.same, &again.reason) {
+        (Some(true), _) => screen.good("the recorded facts produce the same verdict"),
+        (Some(false), _) => {
+            let verdict = again.verdict.map_or("", |verdict| verdict.as_str());
+            let steps = again.steps.iter().flatten();
+            let steps: Vec<_> = steps.map(ToString::to_string).collect();
+            screen.alert(&format!(
+                "the verdict differs: {verdict} {}",
+                steps.join(", ")
+            ))
+        }
+        (None, reason) => plain(
+            reason
+                .as_deref()
+                .unwrap_or("the result cannot be determined"),
+        ),
+    }
+}

@@ -1,0 +1,75 @@
+//! `replay`: replays the log and reports decisions that differ.
+
+use std::{path::PathBuf, process::ExitCode};
+
+use audit::{checkpoint::Keys, verification::shown};
+use client::failure::Failure;
+use contracts::ids::{ExecutionId, WorkspaceId};
+use replay::{Check, Options, Selection, Source};
+use terminal::session::Global;
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Execution to replay, along with the skills and policies that its decisions were based on
+    #[arg(required_unless_present_any = ["all", "from"], conflicts_with = "all")]
+    execution: Option<ExecutionId>,
+    /// Replay the entire log
+    #[arg(long)]
+    all: bool,
+    /// Read a file written by `events export` instead of the live log; replays the whole file unless an execution
+    /// is specified
+    #[arg(long, value_name = "FILE")]
+    from: Option<PathBuf>,
+    /// Check only that every event is present, is chained to its predecessor and is a valid transition; decisions
+    /// are not replayed, so incorrect ones go undetected
+    #[arg(long)]
+    chain_only: bool,
+    /// Also verify the log against this checkpoint from `evidence checkpoint`, to detect modified, truncated or
+    /// removed events
+    #[arg(long, value_name = "FILE", conflicts_with = "execution")]
+    checkpoint: Option<PathBuf>,
+    #[command(flatten)]
+    keys: Keys,
+    /// Workspace of the execution [default: from the context]
+    #[arg(long)]
+    workspace: Option<WorkspaceId>,
+}
+
+/// Runs `replay`. Exits with 0 if everything matches the log, 1 if there are differences, and 2 if the result
+/// cannot be determined.
+pub async fn run(args: Args, global: &Global) -> Result<ExitCode, Failure> {
+    let selection = match args.execution {
+        None => Selection::All,
+        Some(execution) => Selection::One {
+            workspace: match args.workspace {
+                Some(workspace) => workspace,
+                None => match global.context() {
+                    Ok(context) => context.workspace,
+                    Err(_) if args.from.is_some() => {
+                        let what = "specify the execution's workspace with `--workspace`";
+                        return Err(Failure::Usage(what.to_owned()));
+                    }
+                    Err(failure) => return Err(failure),
+                },
+            },
+            execution,
+        },
+    };
+    let source = match args.from {
+        Some(file) => Source::File(file),
+        None => Source::Journal(ops::log::open(&global.context()?).await?),
+    };
+    let checkpoint = args.checkpoint.map(|file| args.keys.open(global, &file));
+    let options = Options {
+        checkpoint: checkpoint.transpose()?,
+        check: if args.chain_only {
+            Check::ChainOnly
+        } else {
+            Check::Everything
+        },
+        ..Options::default()
+    };
+    let report = shown(source, &selection, &options, global.screen()).await?;
+    global.screen().answer(&report, || report.to_string());
+    Ok(ExitCode::from(report.exit_code()))
+}

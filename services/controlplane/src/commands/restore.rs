@@ -1,0 +1,245 @@
+//! `restore`: creates a control plane from a backup. The log is loaded and fully replayed before any service sees
+//! it.
+//!
+//! No log records what an execution did after the backup. Steps that ran since then are called again with their
+//! original idempotency keys.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use client::{context::NatsTls, failure::Failure};
+use contracts::ids::WorkspaceId;
+use local::up::{self, broker, child::Children, directory::Directory, ground::Ground};
+use ops::{
+    backup::{
+        Backup,
+        restore::{Restored, UnderWay},
+    },
+    broker::Known,
+    users::Passwords,
+};
+use terminal::{
+    listener::Encryption,
+    screen::{Screen, count, quoted},
+    session::Global,
+    stop::Stop,
+};
+
+/// The subdirectory that holds the restored data until it is verified. `up` rejects a data directory that contains
+/// it.
+const UNVERIFIED: &str = "restoring";
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Backup directory to restore from
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Data directory to restore into, for use with `up`; must be new or empty
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = ".control-plane",
+        env = "CONTROL_PLANE_DATA",
+        hide_env_values = true
+    )]
+    data: PathBuf,
+    /// Workspace of the identities that `up` creates [default: the workspace used for `backup`]
+    #[arg(long, conflicts_with = "nats_url")]
+    workspace: Option<WorkspaceId>,
+    /// Path to nats-server 2.15 or newer; defaults to the one on PATH, or downloads one
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "CONTROL_PLANE_NATS_SERVER",
+        hide_env_values = true
+    )]
+    nats_server: Option<PathBuf>,
+    /// Restore into this broker instead of a data directory; it must not have an event log yet
+    #[arg(long, value_name = "URL")]
+    nats_url: Option<String>,
+    /// Directory with one password file per broker user, as written by `broker-config`
+    #[arg(long, value_name = "DIR", requires = "nats_url")]
+    nats_passwords: Option<PathBuf>,
+    #[command(flatten)]
+    nats_tls: NatsTls,
+    /// Number of replicas of each stream in that broker [default: same as in the backup]
+    #[arg(long, value_name = "NUMBER", requires = "nats_url", value_parser = clap::value_parser!(u8).range(1..=5))]
+    replicas: Option<u8>,
+    /// How to handle unfinished executions. Choose `cancel` if they kept running after the backup and their workers
+    /// do not deduplicate calls
+    #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
+    unfinished: UnderWay,
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let screen = global.screen();
+    let backup = Backup::read(&args.directory).await?;
+    let text = format!("taken at {}, all files verified", backup.taken_at);
+    screen.note("backup", &text);
+    let (restored, next) = if let Some(url) = &args.nats_url {
+        let broker = Known {
+            url: url.clone(),
+            tls: args.nats_tls.clone(),
+            passwords: args.nats_passwords.clone().map(Passwords),
+            streams: backup.stream_count()?,
+        };
+        let restored = backup
+            .put(
+                &args.directory,
+                args.unfinished,
+                &broker,
+                args.replicas,
+                screen,
+            )
+            .await?;
+        let next = "run `controlplane install` on that broker, and start the services";
+        (restored, next.to_owned())
+    } else {
+        let restored = put_in_directory(&backup, &args, screen).await?;
+        let data = quoted(&args.data.to_string_lossy());
+        let next = format!(
+            "run `controlplane up --data {data}` to start the control plane with new tokens"
+        );
+        (restored, next)
+    };
+    tell(&restored, &next, screen)
+}
+
+fn tell(restored: &Restored, next: &str, screen: Screen) -> Result<(), Failure> {
+    let Restored {
+        cancelled,
+        left_out,
+        replay,
+    } = restored;
+    let is_clean = replay.exit_code() == 0;
+    screen.answer(restored, || {
+        if !is_clean {
+            return replay.to_string();
+        }
+        let summary = &replay.summary;
+        let executions = count(summary.executions, "execution");
+        let events = count(summary.events, "event");
+        let under_way = match (summary.unfinished, cancelled) {
+            (0, _) => "none unfinished".to_owned(),
+            (number, 0) => format!("{number} will resume"),
+            (_, cancelled) => format!("{cancelled} cancelled"),
+        };
+        let left_out = match left_out {
+            0 => String::new(),
+            number => format!(
+                "skipped {} queued for intake: republish any that are still needed\n",
+                count(*number, "message")
+            ),
+        };
+        let repeats = if summary.unfinished > 0 && *cancelled == 0 {
+            "warning: steps that ran after the backup will run again, even if their tool ignores idempotency keys; \
+             check them first, or restore with `--unfinished cancel`\n"
+        } else {
+            ""
+        };
+        format!(
+            "{executions} restored, {under_way}\n{events} replayed with no differences\n{left_out}{repeats}{next}"
+        )
+    });
+    if is_clean {
+        Ok(())
+    } else {
+        Err(Failure::Unsuccessful(
+            "the log was restored, but replay found differences: review them before you start the control plane"
+                .to_owned(),
+        ))
+    }
+}
+
+/// Restores into a data directory for `up`. Removes the partial data on failure.
+async fn put_in_directory(
+    backup: &Backup,
+    args: &Args,
+    screen: Screen,
+) -> Result<Restored, Failure> {
+    let data = &args.data;
+    if fs::read_dir(data).is_ok_and(|mut entries| entries.next().is_some()) {
+        return Err(Failure::Usage(format!(
+            "`{}` is not empty: specify a new directory with `--data`",
+            data.display()
+        )));
+    }
+    let was_there = data.exists();
+    let unverified = data.join(UNVERIFIED);
+    let restored = put_unverified(backup, args, &unverified, screen).await;
+    let restored = restored.and_then(|restored| {
+        move_up(&unverified, data).map_err(|error| {
+            Failure::Unsuccessful(format!("cannot write `{}`: {error}", data.display()))
+        })?;
+        Ok(restored)
+    });
+    if restored.is_err() {
+        let _ = fs::remove_dir_all(if was_there { &unverified } else { data });
+    }
+    restored
+}
+
+async fn put_unverified(
+    backup: &Backup,
+    args: &Args,
+    place: &Path,
+    screen: Screen,
+) -> Result<Restored, Failure> {
+    let up_args = up::Args {
+        data: place.to_owned(),
+        nats_server: args.nats_server.clone(),
+        streams: Some(backup.stream_count()?),
+        listen: Some(up::ANY_ADDRESS),
+        workspace: args.workspace.clone().or_else(|| backup.workspace.clone()),
+        nats_url: None,
+        nats_tls: NatsTls::default(),
+        nats_passwords: None,
+        durability: None,
+        encryption: Encryption::default(),
+        tls_ca: None,
+        bridges: Vec::new(),
+        serves: Vec::new(),
+        republish: None,
+        notices: None,
+        console_url: None,
+        trust: Vec::new(),
+    };
+    let directory = Directory::open(place)?;
+    let stop = Stop::on_signals()?;
+    let mut children = Children::new(screen, stop.hurry());
+    let restored = stop
+        .unless(Box::pin(async {
+            let ground = Ground::settle(&directory, &up_args, screen).await?;
+            let running = broker::start(&ground, &mut children).await?;
+            let known = Known {
+                url: running.url,
+                tls: NatsTls::default(),
+                passwords: running.passwords,
+                streams: backup.stream_count()?,
+            };
+            backup
+                .put(
+                    &args.directory,
+                    args.unfinished,
+                    &known,
+                    running.replicas,
+                    screen,
+                )
+                .await
+        }))
+        .await;
+    up::finish(&directory, screen, children).await;
+    restored
+}
+
+/// Moves the contents of a directory into its parent. `up` does not use the parent until the inner directory is
+/// removed.
+fn move_up(inner: &Path, outer: &Path) -> std::io::Result<()> {
+    for entry in fs::read_dir(inner)? {
+        let entry = entry?;
+        fs::rename(entry.path(), outer.join(entry.file_name()))?;
+    }
+    fs::remove_dir(inner)
+}

@@ -1,0 +1,274 @@
+//! `schedule create|list|disable`: submits intents at set times.
+
+use client::failure::Failure;
+use contracts::{
+    ids::ScheduleId,
+    operations::schedule::{
+        CreateOutput, DisableInput, DisableOutput, ListInput, ListOutput, ScheduleSummary,
+    },
+    plan::Status,
+    registry::OperationName,
+    time::Timestamp,
+};
+use domain::schedule::timing::{self, Timing, UTC};
+use host::clock::{Ambient as _, System};
+use serde_json::{Map, Value, json};
+use terminal::{
+    screen::{Screen, count, plain, quoted},
+    session::Global,
+};
+
+use crate::arguments::{Planned, milliseconds, words};
+
+/// The page size: the server's maximum.
+const PAGE: u32 = 500;
+
+/// The number of run times that a dry run shows: one week for a daily schedule.
+const SHOWN: usize = 7;
+
+const EXAMPLES: &str = "Examples:
+  controlplane schedule create nightly-report 'Send the daily report' \\
+      --cron '30 2 * * MON-FRI' --time-zone Europe/Berlin --dry-run
+  controlplane schedule create tidy-up 'Tidy up' --cron '*/15 * * * *' --playbook tidy-up --param days:=30
+
+  minute (0-59)  hour (0-23)  day of the month (1-31)  month (1-12, JAN-DEC)  day of the week (SUN-SAT)
+  `*` means every value, `*/15` every 15th, `1-5` a range, `8,20` a list, `L` the last day";
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Create a schedule that submits an intent on your behalf, with the grants that you have at the time of each
+    /// run
+    #[command(after_help = EXAMPLES)]
+    Create(Box<Create>),
+    /// List schedules with their next and last runs
+    List {
+        /// Show only this schedule, even if it is disabled
+        schedule: Option<ScheduleId>,
+        /// Include disabled schedules
+        #[arg(long)]
+        disabled: bool,
+    },
+    /// Disable a schedule; running executions continue
+    Disable {
+        /// Schedule ID, as shown by `schedule list`
+        schedule: ScheduleId,
+        /// Reason to record in the audit trail
+        #[arg(long)]
+        reason: Option<String>,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Create {
+    /// Schedule name, such as `nightly-report`
+    schedule: ScheduleId,
+    /// Text of the intent to submit on each run
+    #[arg(value_parser = words)]
+    text: String,
+    /// Five-field cron expression, such as `30 2 * * *` for every day at 02:30, or an alias such as `@hourly` or
+    /// `@daily`
+    #[arg(long)]
+    cron: String,
+    /// Time zone of the cron expression, such as `Europe/Berlin`
+    #[arg(long, value_name = "PLACE", default_value = UTC)]
+    time_zone: String,
+    #[command(flatten)]
+    planned: Planned,
+    /// Whether each run advances automatically or waits for a command after each stage
+    #[arg(long, value_name = "WHEN", value_parser = ["auto", "manual"])]
+    start: Option<String>,
+    /// Execution mode: follow the policy verdicts, require approval for every step, or evaluate without running
+    #[arg(long, value_name = "MODE", value_parser = ["autonomous", "assist", "observe"])]
+    mode: Option<String>,
+    /// Maximum duration of a run, such as 90m or 4h
+    #[arg(long, value_name = "TIME", value_parser = milliseconds)]
+    deadline: Option<u64>,
+    /// What to do if the previous run has not finished: skip the new run, or allow both
+    #[arg(long, value_name = "WHAT", value_parser = ["skip", "allow"])]
+    overlap: Option<String>,
+    /// How late a run that was missed during an outage may still start, such as 10m or 7d [default: 1d]
+    #[arg(long, value_name = "TIME", value_parser = milliseconds)]
+    catch_up: Option<u64>,
+    /// Replace an existing schedule with the same name
+    #[arg(long)]
+    replace: bool,
+    /// Show the next run times without creating the schedule
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+    match command {
+        Command::Create(create) if create.dry_run => create.rehearse(global.screen()),
+        Command::Create(create) => create.run(global).await,
+        Command::List { schedule, disabled } => list(schedule, disabled, global).await,
+        Command::Disable { schedule, reason } => {
+            let session = global.session("submitter")?;
+            let screen = session.screen;
+            let input = DisableInput {
+                schedule_id: schedule,
+                reason,
+            };
+            let asked = session.api.ask(OperationName::ScheduleDisable, &input);
+            let output: DisableOutput = asked.await?;
+            screen.answer(&output, || {
+                let (disabled, schedule) = (screen.waiting("disabled"), &output.schedule_id);
+                format!(
+                    "{disabled}  {schedule}  no new runs start, and running executions continue"
+                )
+            });
+            Ok(())
+        }
+    }
+}
+
+impl Create {
+    /// Prints the next run times without contacting the server.
+    fn rehearse(&self, screen: Screen) -> Result<(), Failure> {
+        let usage = |error: String| Failure::Usage(error);
+        let zone = timing::zone(&self.time_zone).map_err(|error| usage(error.to_string()))?;
+        let timing = Timing::new(&self.cron, zone).map_err(|error| usage(error.to_string()))?;
+        let next: Vec<Timestamp> = timing.times(System.now()).take(SHOWN).collect();
+        screen.answer(&json!({ "next": next }), || {
+            let told = told(screen, "would run", &timing, &next);
+            format!(
+                "{told}\n{}",
+                screen.faint("dry run: omit `--dry-run` to create the schedule")
+            )
+        });
+        Ok(())
+    }
+
+    async fn run(&self, global: &Global) -> Result<(), Failure> {
+        let session = global.session("submitter")?;
+        let screen = session.screen;
+        let (api, body) = (&session.api, self.body()?);
+        let output: CreateOutput = api.ask(OperationName::ScheduleCreate, &body).await?;
+        screen.answer(&output, || {
+            let schedule = &output.schedule;
+            let stands = if output.created {
+                "created"
+            } else {
+                "unchanged"
+            };
+            let named = screen.told(stands, schedule.schedule_id.as_str());
+            match timing_of(schedule) {
+                Some(timing) => {
+                    format!("{named}\n{}", told(screen, "runs", &timing, &schedule.next))
+                }
+                None => named,
+            }
+        });
+        let id = quoted(self.schedule.as_str());
+        screen.line(&screen.faint(&format!(
+            "list its runs with: {} execution list --schedule {id}",
+            global.typed()
+        )));
+        Ok(())
+    }
+
+    fn body(&self) -> Result<Map<String, Value>, Failure> {
+        let mut body = Map::new();
+        let given = [
+            ("scheduleId", Some(json!(self.schedule))),
+            ("cron", Some(json!(self.cron))),
+            ("timeZone", Some(json!(self.time_zone))),
+            ("text", Some(json!(self.text))),
+            ("start", self.start.as_ref().map(|start| json!(start))),
+            ("mode", self.mode.as_ref().map(|mode| json!(mode))),
+            ("deadlineAfterMs", self.deadline.map(|ms| json!(ms))),
+            (
+                "overlap",
+                self.overlap.as_ref().map(|overlap| json!(overlap)),
+            ),
+            ("catchUpMs", self.catch_up.map(|ms| json!(ms))),
+            ("replace", self.replace.then(|| json!(true))),
+        ];
+        let given = given.into_iter();
+        body.extend(given.filter_map(|(member, value)| Some((member.to_owned(), value?))));
+        self.planned.put_into(&mut body)?;
+        Ok(body)
+    }
+}
+
+async fn list(
+    schedule: Option<ScheduleId>,
+    disabled: bool,
+    global: &Global,
+) -> Result<(), Failure> {
+    let session = global.session("submitter")?;
+    let screen = session.screen;
+    let mut input = ListInput {
+        schedule_id: schedule,
+        include_disabled: disabled.then_some(true),
+        include_payloads: None,
+        limit: Some(PAGE),
+        cursor: None,
+        at_least: None,
+    };
+    loop {
+        let asked = session.api.ask(OperationName::ScheduleList, &input);
+        let output: ListOutput = asked.await?;
+        screen.answer(&output, || listed(screen, &output.items));
+        let Some(next) = output.next_cursor else {
+            if output.total > 0 {
+                screen.line(&screen.faint(&count(output.total, "schedule")));
+            }
+            return Ok(());
+        };
+        input.cursor = Some(next);
+        input.at_least = output.position;
+    }
+}
+
+fn timing_of(schedule: &ScheduleSummary) -> Option<Timing> {
+    let zone = timing::zone(&schedule.time_zone).ok()?;
+    Timing::new(&schedule.cron, zone).ok()
+}
+
+/// Describes the schedule in words and lists its next run times in its time zone.
+fn told(screen: Screen, does: &str, timing: &Timing, next: &[Timestamp]) -> String {
+    let described = timing.described().replacen("At every", "Every", 1);
+    let described = described.trim_end_matches('.');
+    let (first, rest) = described.split_at(described.chars().next().map_or(0, char::len_utf8));
+    let mut lines = vec![screen.told(does, &format!("{}{rest}", first.to_lowercase()))];
+    let mut topic = "next";
+    for at in next {
+        lines.push(screen.told(topic, &timing.by_its_clock(*at)));
+        topic = "";
+    }
+    lines.join("\n")
+}
+
+fn listed(screen: Screen, items: &[ScheduleSummary]) -> String {
+    if items.is_empty() {
+        return screen.good("no schedules");
+    }
+    let row = |item: &ScheduleSummary| {
+        let timing = timing_of(item);
+        let local = |at: Timestamp| match &timing {
+            Some(timing) => timing.by_its_clock(at),
+            None => at.to_string(),
+        };
+        let next = item.next.first().map(|at| local(*at));
+        let last = item.last_run.as_ref();
+        vec![
+            item.schedule_id.to_string(),
+            item.cron.clone(),
+            if item.disabled_at.is_some() {
+                "disabled".to_owned()
+            } else {
+                next.unwrap_or_default()
+            },
+            last.map(|run| local(run.at)).unwrap_or_default(),
+            last.map_or("", |run| Status::as_str(run.status)).to_owned(),
+            item.owner.to_string(),
+            plain(&item.text),
+        ]
+    };
+    let rows: Vec<_> = items.iter().map(row).collect();
+    let headings = [
+        "SCHEDULE", "CRON", "NEXT", "LAST", "STATUS", "OWNER", "TEXT",
+    ];
+    screen.table(&headings, &rows)
+}

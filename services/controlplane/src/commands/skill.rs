@@ -1,0 +1,359 @@
+//! `skill keygen|sign|import|verify|install|list|actions|disable`
+
+pub mod actions;
+pub mod import;
+mod removed;
+pub mod signing;
+
+use std::path::PathBuf;
+
+use client::{
+    api::Api,
+    calls::{request_install, skill_identity},
+    failure::{Failure, found},
+};
+use contracts::{
+    ids::{SkillKey, SkillVersion},
+    manifest::SkillManifest,
+    operations::skill::{
+        DisableInput, DisableOutput, InstallOutput, ListInput, ListOutput, SkillStatus,
+        SkillSummary, VerifyInput, VerifyOutput,
+    },
+    plan::Finding,
+    position::Positions,
+    registry::OperationName,
+    time::Timestamp,
+};
+use domain::skill::part_number;
+use ops::manifest::{digest_of, read_manifest};
+use skills::review::{self, Review};
+use terminal::{
+    screen::{Screen, plain},
+    session::{Global, Session},
+};
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Generate a publisher key and print its public key for the trust document
+    Keygen {
+        /// File to write the private key to; only you can read it
+        #[arg(long, value_name = "FILE")]
+        out: PathBuf,
+    },
+    /// Sign a manifest; any later change invalidates the signature
+    Sign {
+        /// Manifest to sign; it may already have a signature
+        manifest: PathBuf,
+        /// Private key file; defaults to the context's key for the manifest's publisher
+        #[arg(long, value_name = "FILE")]
+        key: Option<PathBuf>,
+        /// File to write the signed manifest to; defaults to standard output
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+        /// Time after which the signature is rejected. This is advisory, because anyone with the manifest can
+        /// remove it; to retire a key, use `notAfter` in the trust document
+        #[arg(long, value_name = "INSTANT")]
+        expires: Option<Timestamp>,
+    },
+    /// Generate a skill from existing tools, ready to review and sign
+    #[command(subcommand)]
+    Import(import::Command),
+    /// Run all installation checks on a manifest without installing or recording anything
+    Verify(Signed),
+    /// Install a skill from its signed manifest
+    Install {
+        #[command(flatten)]
+        signed: Signed,
+        /// Allow a lower effect or risk than an installed version has, and record this reason; outside
+        /// development, a second administrator must run the same command
+        #[arg(long, value_name = "REASON")]
+        lower: Option<String>,
+    },
+    /// List the skills of the workspace
+    List {
+        /// Include disabled skills
+        #[arg(long)]
+        all: bool,
+        /// Maximum number of skills to list
+        #[arg(long, default_value_t = 100)]
+        limit: u32,
+        /// Number of skills to skip
+        #[arg(long)]
+        offset: Option<u32>,
+        /// Return data at least as recent as this log position, taken from an earlier response
+        #[arg(long, value_name = "POSITION")]
+        at_least: Option<Positions>,
+    },
+    /// List the actions of installed skills and whether a worker is connected for each
+    Actions(actions::Args),
+    /// Disable a skill so that no new steps use it
+    Disable {
+        /// Skill key, as shown by `skill list`
+        skill: SkillKey,
+        /// Disable only this version; defaults to all versions
+        #[arg(long, value_name = "VERSION", value_parser = version)]
+        only: Option<SkillVersion>,
+        /// Reason to record in the audit trail
+        #[arg(long)]
+        reason: Option<String>,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Signed {
+    /// Signed manifest file
+    manifest: PathBuf,
+    /// Artifact whose digest is checked against the manifest; if omitted, the digest stated in the manifest is sent
+    #[arg(long, value_name = "FILE")]
+    artifact: Option<PathBuf>,
+}
+
+impl Signed {
+    /// Returns the manifest and the digest of its artifact.
+    fn read(&self) -> Result<(SkillManifest, String), Failure> {
+        let manifest = read_manifest(&self.manifest)?;
+        let digest = match &self.artifact {
+            Some(artifact) => digest_of(artifact)?,
+            None => manifest.artifact.digest.clone(),
+        };
+        Ok((manifest, digest))
+    }
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+    match command {
+        Command::Keygen { out } => signing::keygen(global, &out),
+        Command::Sign {
+            manifest,
+            key,
+            out,
+            expires,
+        } => signing::sign(global, &manifest, key, out.as_deref(), expires),
+        Command::Import(command) => import::run(command, global).await,
+        Command::Verify(signed) => verify(global, &signed).await,
+        Command::Install { signed, lower } => {
+            let session = global.session("admin")?;
+            let (manifest, digest) = signed.read()?;
+            let Review { warnings, .. } = review::review(&manifest);
+            remark(session.screen, "warning", &warnings);
+            let screen = session.screen;
+            let output = install_and_warn(&session, manifest, digest, lower).await?;
+            screen.answer(&output, || {
+                format!(
+                    "{}  {}@{}",
+                    screen.state(output.status.as_str()),
+                    output.skill_key,
+                    output.version
+                )
+            });
+            Ok(())
+        }
+        Command::List {
+            all,
+            limit,
+            offset,
+            at_least,
+        } => {
+            let input = ListInput {
+                include_disabled: Some(all),
+                limit: Some(limit),
+                offset,
+                cursor: None,
+                at_least,
+            };
+            list(global, &input).await
+        }
+        Command::Actions(args) => actions::run(args, global).await,
+        Command::Disable {
+            skill,
+            only,
+            reason,
+        } => disable(global, skill, only, reason).await,
+    }
+}
+
+async fn verify(global: &Global, signed: &Signed) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let (manifest, artifact_digest) = signed.read()?;
+    let (skill_key, version) = skill_identity(&manifest)?;
+    let input = VerifyInput {
+        skill_key,
+        version,
+        artifact_digest,
+        manifest,
+    };
+    let output: VerifyOutput = session.api.ask(OperationName::SkillVerify, &input).await?;
+    let screen = session.screen;
+    let Review {
+        mut faults,
+        warnings,
+    } = review::review(&input.manifest);
+    let issues: Vec<_> = output.issues.iter().flatten().collect();
+    let is_told = |fault: &Finding| issues.iter().any(|it| it.message.ends_with(&fault.message));
+    faults.retain(|fault| !is_told(fault));
+    remark(screen, "fault", &faults);
+    remark(screen, "warning", &warnings);
+    screen.answer(&output, || told(screen, &input, &output));
+    if output.verified {
+        return Ok(());
+    }
+    let refused = "verification failed: the skill would not be installed".to_owned();
+    Err(Failure::Unsuccessful(refused))
+}
+
+/// Prints review findings about a manifest to standard error.
+fn remark(screen: Screen, topic: &str, findings: &[Finding]) {
+    for line in found(findings.iter()) {
+        screen.aside().note(topic, &line);
+    }
+}
+
+fn told(screen: Screen, input: &VerifyInput, output: &VerifyOutput) -> String {
+    let mut lines = vec![format!("{}@{}", input.skill_key, input.version)];
+    for (name, holds) in [
+        ("signature", output.signature_verified),
+        ("publisher", output.publisher_trusted),
+        ("compatibility", output.compatibility_verified),
+    ] {
+        let holds = match holds {
+            Some(true) => screen.good("passed"),
+            Some(false) | None => screen.alert("failed"),
+        };
+        lines.push(format!("{name:<14} {holds}"));
+    }
+    if let Some(digest) = &output.manifest_digest {
+        lines.push(format!("{:<14} {digest}", "digest"));
+    }
+    for issue in output.issues.iter().flatten() {
+        lines.push(format!(
+            "{}  {}",
+            screen.alert(&issue.code),
+            plain(&issue.message)
+        ));
+    }
+    lines.join("\n")
+}
+
+async fn install_and_warn(
+    session: &Session,
+    manifest: SkillManifest,
+    artifact_digest: String,
+    lowering_reason: Option<String>,
+) -> Result<InstallOutput, Failure> {
+    let warning = removed::warning(&session.api, &manifest).await;
+    let output = request_install(&session.api, manifest, artifact_digest, lowering_reason).await?;
+    if let Some(warning) = warning {
+        session.screen.aside().note("warning", &warning);
+    }
+    Ok(output)
+}
+
+async fn list(global: &Global, input: &ListInput) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let output: ListOutput = session.api.ask(OperationName::SkillList, input).await?;
+    let screen = session.screen;
+    screen.answer(&output, || {
+        let rows: Vec<_> = output
+            .items
+            .iter()
+            .map(|item| {
+                vec![
+                    item.skill_key.to_string(),
+                    item.version.to_string(),
+                    item.status.as_str().to_owned(),
+                    item.publisher.clone().unwrap_or_default(),
+                    item.provenance.clone().unwrap_or_default(),
+                    item.installed_at
+                        .map(|at| at.to_string())
+                        .unwrap_or_default(),
+                ]
+            })
+            .collect();
+        let headings = [
+            "SKILL",
+            "VERSION",
+            "STATUS",
+            "PUBLISHER",
+            "PROVENANCE",
+            "INSTALLED",
+        ];
+        let table = screen.table(&headings, &rows);
+        format!(
+            "{table}\n{}",
+            screen.faint(&format!("{} of {}", rows.len(), output.total))
+        )
+    });
+    Ok(())
+}
+
+/// Fetches every version of every skill, including disabled ones.
+async fn all_versions(api: &Api) -> Result<Vec<SkillSummary>, Failure> {
+    let mut versions = Vec::new();
+    let mut input = ListInput {
+        include_disabled: Some(true),
+        limit: None,
+        offset: None,
+        cursor: None,
+        at_least: None,
+    };
+    loop {
+        let page: ListOutput = api.ask(OperationName::SkillList, &input).await?;
+        versions.extend(page.items);
+        input.cursor = page.next_cursor;
+        if input.cursor.is_none() {
+            return Ok(versions);
+        }
+    }
+}
+
+async fn disable(
+    global: &Global,
+    skill_key: SkillKey,
+    version: Option<SkillVersion>,
+    reason: Option<String>,
+) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let input = DisableInput {
+        skill_key,
+        disabled_by: session.api.principal.clone(),
+        version,
+        reason,
+    };
+    let output: DisableOutput = session.api.ask(OperationName::SkillDisable, &input).await?;
+    tokio::time::sleep(contracts::hold::EFFECTIVE_WITHIN).await;
+    let screen = session.screen;
+    screen.answer(&output, || {
+        let version = output.version.as_ref().map(|version| format!("@{version}"));
+        format!(
+            "{}  {}{}",
+            screen.state(output.status.as_str()),
+            output.skill_key,
+            version.unwrap_or_default()
+        )
+    });
+    // Ignore errors: the skill is already disabled, even if this identity cannot list skills.
+    let versions = all_versions(&session.api).await.unwrap_or_default();
+    let parts = versions.iter().filter(|it| {
+        it.status == SkillStatus::Installed
+            && part_number(&input.skill_key, it.skill_key.as_str()).is_some()
+            && input
+                .version
+                .as_ref()
+                .is_none_or(|version| *version == it.version)
+    });
+    for SkillSummary {
+        skill_key, version, ..
+    } in parts
+    {
+        let warning = format!(
+            "`{skill_key}@{version}` is part of the same import and is still enabled: disable it too"
+        );
+        screen.aside().note("warning", &warning);
+    }
+    Ok(())
+}
+
+fn version(text: &str) -> Result<SkillVersion, String> {
+    text.parse()
+        .map_err(|error: contracts::ids::InvalidId| error.to_string())
+}

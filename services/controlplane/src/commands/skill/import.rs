@@ -1,0 +1,323 @@
+//! `skill import`: proposes manifests and a bridge file for existing tools.
+
+mod credentials;
+mod files;
+mod installation;
+mod report;
+
+use std::path::{Path, PathBuf};
+
+use bridge::{
+    file::{McpServer, McpTools, Process, SecretVariable, Setting, Tools},
+    http::{self, import::Described},
+    mcp,
+    proposal::{Found, Names, Note, Size, keep_names, key_of, revise},
+};
+use client::failure::Failure;
+use contracts::{
+    canonical::reading::Reader,
+    ids::{ActionName, SkillKey, SkillVersion},
+    manifest::{Optional, SkillManifest},
+};
+use ops::keys::DEVELOPMENT;
+use serde_json::{Map, Value, json};
+use skills::review;
+use terminal::session::Global;
+
+use self::{credentials::assignment, files::Files, report::Report};
+use crate::output::policy_references;
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Import the tools of an MCP server
+    Mcp {
+        #[command(flatten)]
+        common: Box<Common>,
+        #[command(flatten)]
+        source: Mcp,
+    },
+    /// Import the operations of a Swagger 2.0, OpenAPI 3.0 or OpenAPI 3.1 document
+    Openapi {
+        #[command(flatten)]
+        common: Box<Common>,
+        #[command(flatten)]
+        source: Box<OpenApi>,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Common {
+    /// Skill key [default: derived from the name of the server or document]
+    #[arg(long, value_name = "KEY")]
+    key: Option<SkillKey>,
+    /// Skill version [default: the source's version or 1.0.0, incremented if it differs from an earlier import]
+    #[arg(long = "skill-version", value_name = "VERSION", value_parser = super::version)]
+    version: Option<SkillVersion>,
+    /// The publisher that signs the skill
+    #[arg(long, default_value = DEVELOPMENT)]
+    publisher: String,
+    /// Output directory; edits to the files of an earlier import are preserved [default: .]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Sign the skill with the context's key and install it
+    #[arg(long)]
+    install: bool,
+    #[command(flatten)]
+    credentials: credentials::Args,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct Mcp {
+    /// Pass this environment variable of the bridge to the server's process; may be repeated
+    #[arg(long, value_name = "NAME", value_parser = variable_name)]
+    env: Vec<String>,
+    /// How long the server may take to start and list its tools [default: 30]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds())]
+    start_timeout: Option<u64>,
+    /// How long a tool call may take, up to 900
+    #[arg(long, value_name = "SECONDS", value_parser = seconds())]
+    call_timeout: Option<u64>,
+    /// The server's URL, or the command that starts it, with its arguments
+    #[arg(
+        required = true,
+        value_name = "URL|COMMAND",
+        trailing_var_arg = true,
+        allow_hyphen_values = true
+    )]
+    server: Vec<String>,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct OpenApi {
+    /// The document, in JSON or YAML
+    document: PathBuf,
+    /// Import only this operation, specified by ID or as `GET /orders`; may be repeated
+    #[arg(long, value_name = "OPERATION")]
+    only: Vec<String>,
+    /// The API's base URL, which replaces every server in the document
+    #[arg(long, value_name = "URL")]
+    url: Option<String>,
+    /// Set a variable in the document's server URL; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = assignment)]
+    server_variable: Vec<(String, String)>,
+    /// A file with the secret for one of the document's security schemes; may be repeated
+    #[arg(long, value_name = "SCHEME=FILE", value_parser = assignment)]
+    credential: Vec<(String, String)>,
+    /// Never send this parameter, such as a token that a credential replaces; may be repeated
+    #[arg(long, value_name = "NAME")]
+    omit_parameter: Vec<String>,
+    /// Directory that referenced files must be in [default: the document's directory]
+    #[arg(long, value_name = "DIR")]
+    ref_root: Option<PathBuf>,
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+    let (common, described) = match command {
+        Command::Mcp { common, source } => {
+            let described = of_mcp(&common, source).await?;
+            (common, described)
+        }
+        Command::Openapi { common, source } => {
+            let described = of_openapi(&common, *source)?;
+            (common, described)
+        }
+    };
+    let names = common.names(&described)?;
+    let (mut found, mut notes) = (described.found, described.notes);
+    skip_uninstallable(&mut found, &names)?;
+    let files = Files {
+        directory: common.out.as_deref().unwrap_or(Path::new("")),
+        key: &names.key,
+    };
+    let previous = files.read()?;
+    notes.extend(keep_names(&mut found, &previous));
+    let proposal = found.proposal(&names).map_err(anyhow::Error::new)?;
+    let revision = revise(&proposal, &previous, common.version.is_some())
+        .map_err(|error| Failure::Usage(error.to_string()))?;
+    if revision.manifests.is_empty() {
+        let skipped = found.left_out.iter();
+        let reasons = skipped.map(|it| format!("\n{}: {}", it.name, it.reason));
+        return Err(Failure::Unsuccessful(format!(
+            "there is nothing to import{}",
+            reasons.collect::<String>()
+        )));
+    }
+    if !revision.kept.is_empty() {
+        let faults = revision.manifests.iter();
+        let faults = faults.flat_map(|manifest| review::complete(manifest).faults);
+        notes.extend(faults.map(|fault| {
+            Note::general(format!(
+                "fix your edit at `{}`: {}",
+                fault.path, fault.message
+            ))
+        }));
+    }
+    if common.install {
+        // The files describe what a bridge serves, so a rejected installation must leave them unchanged.
+        installation::sign_and_install(global, &revision.manifests).await?;
+    }
+    notes.extend(installation::retire(global, &revision, &previous, common.install).await?);
+    files.write(&revision, &previous)?;
+    if common.install && !revision.changes.is_empty() {
+        let unknown = policy_references::of_active(&global.session("admin")?.api).await;
+        notes.extend(unknown.into_iter().map(Note::general));
+    }
+    let report = Report {
+        found: &found,
+        revision: &revision,
+        files: &files,
+        notes,
+        installed: common.install,
+    };
+    report.print(global);
+    Ok(())
+}
+
+async fn of_mcp(common: &Common, source: Mcp) -> Result<Described, Failure> {
+    let words = source.server;
+    let variable = |name: String| {
+        let secret = SecretVariable {
+            variable: name.clone(),
+            prefix: String::new(),
+        };
+        (name, Setting::Variable(secret))
+    };
+    // Everything from the first word on belongs to the server, including a misspelled option.
+    if let Some(option) = words.first().filter(|word| word.starts_with('-')) {
+        let what = "is neither a valid option nor a server";
+        return Err(Failure::Usage(format!("`{option}` {what}: see `--help`")));
+    }
+    let server = match words.as_slice() {
+        [url] if url.starts_with("https://") || url.starts_with("http://") => {
+            let configured = common.credentials.access(&[]).configure(url.clone(), &[]);
+            McpServer::Http(configured.map_err(Failure::Usage)?.server)
+        }
+        _ => McpServer::Process(Process {
+            command: words,
+            directory: None,
+            environment: source.env.into_iter().map(variable).collect(),
+        }),
+    };
+    let timeouts = mcp::import::Timeouts {
+        start_ms: source.start_timeout.map(|seconds| seconds * 1000),
+        call_ms: source.call_timeout.map(|seconds| seconds * 1000),
+    };
+    let offered = mcp::import::ask(server, timeouts).await;
+    let mut offered = offered.map_err(|error| Failure::Unsuccessful(error.to_string()))?;
+    let notes = fix_directory(&mut offered.found.tools)
+        .into_iter()
+        .collect();
+    Ok(Described {
+        title: offered.name,
+        version: offered.version,
+        found: offered.found,
+        notes,
+    })
+}
+
+/// Makes the bridge start the server in the current directory if its command contains a relative path. The server
+/// has already run at this point, so any file that it creates exists.
+fn fix_directory(tools: &mut Tools) -> Option<Note> {
+    let Tools::Mcp(McpTools {
+        server: McpServer::Process(process),
+        ..
+    }) = tools
+    else {
+        return None;
+    };
+    let values = process
+        .command
+        .iter()
+        .filter_map(|word| word.rsplit('=').next());
+    let path = values
+        .map(Path::new)
+        .find(|it| it.is_relative() && it.exists())?;
+    let directory = std::env::current_dir().ok()?;
+    let note = format!(
+        "`{}` is a relative path, so the bridge starts the server in `{}`",
+        path.display(),
+        directory.display()
+    );
+    process.directory = Some(directory);
+    Some(Note::general(note))
+}
+
+fn seconds() -> clap::builder::RangedU64ValueParser {
+    clap::value_parser!(u64).range(1..=domain::draft::TIMEOUT_MS_MAX / 1000)
+}
+
+fn variable_name(text: &str) -> Result<String, String> {
+    if text.is_empty() || text.contains('=') {
+        return Err("pass only the name, and set the variable in the environment".to_owned());
+    }
+    Ok(text.to_owned())
+}
+
+fn of_openapi(common: &Common, source: OpenApi) -> Result<Described, Failure> {
+    let options = http::import::Options {
+        only: source.only,
+        url: source.url,
+        server_variables: source.server_variable.into_iter().collect(),
+        omitted_parameters: source.omit_parameter,
+        reference_root: source.ref_root,
+        access: common.credentials.access(&source.credential),
+    };
+    let document = source.document;
+    http::import::read(&document, &options).map_err(|error| {
+        if let http::import::ImportError::Unreadable(reason) = error {
+            return Failure::Usage(reason);
+        }
+        Failure::Usage(format!("`{}`: {error}", document.display()))
+    })
+}
+
+impl Common {
+    fn names(&self, described: &Described) -> Result<Names, Failure> {
+        let key = match &self.key {
+            Some(key) => key.clone(),
+            None => key_of(&described.title).map_err(|error| Failure::Usage(error.to_string()))?,
+        };
+        let own_version = described.version.parse::<SkillVersion>().ok();
+        let first = "1.0.0".parse().map_err(anyhow::Error::new)?;
+        Ok(Names {
+            key,
+            version: self.version.clone().or(own_version).unwrap_or(first),
+            publisher: self.publisher.clone(),
+            provenance: DEVELOPMENT.to_owned(),
+        })
+    }
+}
+
+/// Skips the actions that cannot be installed, so that the rest can be. Each action is reviewed separately, because
+/// limits on a whole manifest are met by splitting it.
+fn skip_uninstallable(found: &mut Found, names: &Names) -> Result<(), Failure> {
+    let mut manifest = found.proposal(names).map_err(anyhow::Error::new)?.manifest;
+    manifest.metadata = Optional::Absent;
+    if let Some(fault) = review::complete(&manifest).faults.first() {
+        let message = format!("{}: {}", fault.path, fault.message);
+        return Err(Failure::Unsuccessful(message));
+    }
+    let problem = |(name, action): (&ActionName, _)| {
+        let problem = problem(&mut manifest, json!({ name.as_str(): action }))?;
+        Some((name.clone(), problem))
+    };
+    let problems: Vec<_> = found.actions.iter().filter_map(problem).collect();
+    for (name, reason) in problems {
+        found.leave_out(&name, reason);
+    }
+    Ok(())
+}
+
+/// Returns the reason why a manifest with these actions cannot be installed, if any.
+fn problem(manifest: &mut SkillManifest, actions: Value) -> Option<String> {
+    if !Size::of(&actions).is_installable() {
+        return Some("its schemas are too large for a manifest".to_owned());
+    }
+    let request = json!({ "manifest": { "metadata": { "actions": actions } } });
+    if let Err(error) = Reader::INPUT.value(request.to_string().as_bytes()) {
+        return Some(error.to_string());
+    }
+    manifest.metadata = Optional::Given(Map::from_iter([("actions".to_owned(), actions)]));
+    let fault = review::complete(manifest).faults.into_iter().next();
+    fault.map(|fault| fault.message)
+}

@@ -1,0 +1,123 @@
+//! Installs the skills of an import, and disables those that it makes obsolete.
+
+use std::collections::BTreeSet;
+
+use bridge::proposal::{Note, Previous, Revision};
+use client::failure::Failure;
+use contracts::{
+    ids::{SkillKey, SkillVersion},
+    manifest::SkillManifest,
+    operations::skill::{DisableInput, DisableOutput, SkillStatus},
+    problem::Code,
+    registry::OperationName,
+};
+use ops::keys;
+use skills::signature::Validity;
+use terminal::session::Global;
+
+use crate::commands::skill::{all_versions, install_and_warn, signing};
+
+pub async fn sign_and_install(global: &Global, manifests: &[SkillManifest]) -> Result<(), Failure> {
+    let session = global.session("admin")?;
+    let versions = all_versions(&session.api).await?.into_iter();
+    let disabled = versions.filter(|it| it.status == SkillStatus::Disabled);
+    let disabled: BTreeSet<_> = disabled
+        .map(|it| format!("{}@{}", it.skill_key, it.version))
+        .collect();
+    for SkillManifest { skill, .. } in manifests {
+        let id = format!("{}@{}", skill.key, skill.version);
+        if disabled.contains(&id) {
+            return Err(Failure::Unsuccessful(format!(
+                "`{id}` is disabled, and an import does not enable it: import without `--install`, then run \
+                 `skill sign` and `skill install`"
+            )));
+        }
+    }
+    for manifest in manifests {
+        let key = signing::publisher_key(global, &manifest.publisher.id)?;
+        let signed = keys::signed(manifest, &key, Validity::default())?;
+        let digest = signed.artifact.digest.clone();
+        let installed = install_and_warn(&session, signed, digest, None).await;
+        if matches!(&installed, Err(Failure::Refused(it)) if it.code == Code::SkillVersionConflict.as_str())
+        {
+            global.screen().aside().note(
+                "hint",
+                "to install your edits, pass a higher `--skill-version`",
+            );
+        }
+        if matches!(&installed, Err(Failure::Refused(it)) if it.explained().contains("--lower")) {
+            let hint = "import without `--install`, then run `skill sign` and `skill install --lower <reason>`";
+            global.screen().aside().note("hint", hint);
+        }
+        installed?;
+    }
+    Ok(())
+}
+
+/// Reports the parts and versions that the new bridge file does not serve. If `disables` is set, also disables
+/// them, so that their pending calls fail instead of waiting for a worker.
+pub async fn retire(
+    global: &Global,
+    revision: &Revision,
+    previous: &Previous,
+    disables: bool,
+) -> Result<Vec<Note>, Failure> {
+    let mut obsolete = Vec::new();
+    for SkillManifest { skill, .. } in previous.manifests.values() {
+        if revision
+            .manifests
+            .iter()
+            .all(|it| it.skill.key != skill.key)
+        {
+            let key: SkillKey = skill.key.parse().map_err(anyhow::Error::new)?;
+            obsolete.push((key, None, "has no remaining actions"));
+        }
+    }
+    for (key, version) in &revision.dropped {
+        obsolete.push((
+            key.clone(),
+            Some(version.clone()),
+            "was imported from another server",
+        ));
+    }
+    let mut notes = Vec::new();
+    for (key, version, reason) in obsolete {
+        let (name, only) = match &version {
+            Some(version) => (format!("{key}@{version}"), format!(" --only {version}")),
+            None => (key.to_string(), String::new()),
+        };
+        let why = format!("`{name}` {reason}");
+        notes.push(Note::general(
+            if disables && disable(global, &key, version, &why).await? {
+                format!("{why} and has been disabled: its pending calls will fail")
+            } else {
+                format!("{why}: if it is installed, run `skill disable {key}{only}`")
+            },
+        ));
+    }
+    Ok(notes)
+}
+
+/// Returns `false` if the skill or version was never installed.
+async fn disable(
+    global: &Global,
+    key: &SkillKey,
+    version: Option<SkillVersion>,
+    reason: &str,
+) -> Result<bool, Failure> {
+    let api = global.session("admin")?.api;
+    let input = DisableInput {
+        skill_key: key.clone(),
+        disabled_by: api.principal.clone(),
+        version,
+        reason: Some(reason.to_owned()),
+    };
+    match api
+        .ask::<DisableOutput>(OperationName::SkillDisable, &input)
+        .await
+    {
+        Ok(_) => Ok(true),
+        Err(Failure::Refused(refusal)) if refusal.status == 404 => Ok(false),
+        Err(failure) => Err(failure),
+    }
+}

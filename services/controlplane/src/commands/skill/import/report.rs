@@ -1,0 +1,221 @@
+//! The result of an import, as text or JSON.
+
+use std::collections::BTreeMap;
+
+use bridge::{
+    file::Tools,
+    proposal::{Change, Found, Note, Revision, may_handle_secrets},
+};
+use contracts::{
+    ids::ActionName,
+    manifest::{ActionDefinition, DeclaredRisk, Effect, OPEN_WORLD},
+};
+use serde_json::{Value, json};
+use terminal::{
+    screen::{Screen, plain, quoted},
+    session::Global,
+};
+
+use super::files::Files;
+use crate::output::execution::effect;
+
+/// Limits on text output. JSON output is not truncated.
+const CHANGES_MAX: usize = 100;
+const VALUE_CHARS_MAX: usize = 100;
+const DESCRIPTION_CHARS_MAX: usize = 60;
+const NAMED_MAX: usize = 3;
+
+pub struct Report<'a> {
+    pub found: &'a Found,
+    pub revision: &'a Revision,
+    pub files: &'a Files<'a>,
+    pub notes: Vec<Note>,
+    pub installed: bool,
+}
+
+/// An action with the key of its skill.
+type Listed<'a> = (&'a str, ActionName, ActionDefinition);
+
+impl Report<'_> {
+    pub fn print(mut self, global: &Global) {
+        let manifests = &self.revision.manifests;
+        let mut actions: Vec<Listed> = Vec::new();
+        let mut skills = Vec::new();
+        for manifest in manifests {
+            let key = manifest.skill.key.as_str();
+            let own = manifest.skill_metadata().unwrap_or_default().actions;
+            let file = self.files.manifest(key);
+            skills.push(json!({ "skillKey": key, "manifest": file, "actions": own.len() }));
+            actions.extend(own.into_iter().map(|(name, action)| (key, name, action)));
+        }
+        for (_, name, action) in &actions {
+            let notes = cautions(name, action).map(|message| Note::about(name, message));
+            self.notes.extend(notes);
+        }
+        let first = manifests.first().map(|manifest| &manifest.skill);
+        let report = json!({
+            "skillKey": first.map(|skill| &skill.key),
+            "version": first.map(|skill| &skill.version),
+            "manifest": first.map(|skill| self.files.manifest(&skill.key)),
+            "skills": skills,
+            "actions": actions.len(),
+            "leftOut": self.found.left_out,
+            "notes": self.notes,
+            "changes": self.revision.changes,
+            "keptEdits": self.revision.kept,
+            "bridge": self.files.bridge(),
+            "installed": self.installed,
+        });
+        let screen = global.screen();
+        screen.answer(&report, || {
+            let mut lines = vec![table(screen, &actions, manifests.len() > 1)];
+            for skipped in &self.found.left_out {
+                let text = plain(&format!("{}: {}", skipped.name, skipped.reason));
+                lines.push(format!("{} {text}", screen.alert("skipped")));
+            }
+            lines.extend(notes(&self.notes));
+            lines.extend(diff(
+                "Changes since the last import:",
+                &self.revision.changes,
+            ));
+            lines.extend(diff("Edits kept (proposed -> yours):", &self.revision.kept));
+            lines.push(String::new());
+            lines.extend(self.next_steps(&global.typed()));
+            lines.join("\n")
+        });
+    }
+
+    fn next_steps(&self, command: &str) -> Vec<String> {
+        let manifests = self.revision.manifests.iter();
+        let files = manifests
+            .clone()
+            .map(|it| self.files.manifest(&it.skill.key));
+        let files: Vec<String> = files.map(|file| quoted(&file.to_string_lossy())).collect();
+        let mut lines = Vec::new();
+        if self.installed {
+            let skills = manifests.map(|manifest| &manifest.skill);
+            lines.extend(skills.map(|it| format!("{}@{} is installed.", it.key, it.version)));
+        } else if let [file] = files.as_slice() {
+            lines.push(format!(
+                "Review the proposed effects and risks in {file}. Then:\n  \
+                 {command} skill sign {file} --out {file}\n  {command} skill install {file}"
+            ));
+        } else {
+            lines.push(format!(
+                "The actions are split across {} skills. Review the proposed effects and risks in:\n  \
+                 {}\nThen repeat this command with `--install`, which keeps your edits. To import fewer \
+                 operations, use `--only`.",
+                files.len(),
+                files.join("\n  ")
+            ));
+        }
+        let kind = match self.found.tools {
+            Tools::Mcp(_) => "mcp",
+            Tools::Http(_) => "http",
+        };
+        let bridge = quoted(&self.files.bridge().to_string_lossy());
+        let heading = if self.revision.changes.is_empty() {
+            "Start the bridge"
+        } else {
+            "Restart the bridge to serve this version"
+        };
+        lines.push(format!("{heading}:\n  {command} bridge {kind} {bridge}"));
+        lines
+    }
+}
+
+/// Returns the assumptions about an action that a reviewer should confirm.
+fn cautions(name: &ActionName, action: &ActionDefinition) -> impl Iterator<Item = String> {
+    let moves_money = action.effect == Effect::Money || action.labels.contains("money");
+    let amount = action.amount.as_ref();
+    let minor = amount.and_then(|it| it.minor.as_ref());
+    let decimal = amount.and_then(|it| it.decimal.as_ref());
+    let money = match (minor, decimal) {
+        (Some(at), _) => format!("may move money: check that `{at}` is in minor units (cents)"),
+        (_, Some(at)) => format!("may move money: check that `{at}` is in major units (12.50)"),
+        (None, None) => "may move money, but policies see no amount until you add `amount`".into(),
+    };
+    let open = format!("labeled `{OPEN_WORLD}` because a read can send data to an external party");
+    let is_open_read = action.effect == Effect::Read && action.labels.contains(OPEN_WORLD);
+    let open = is_open_read.then_some(open);
+    let secret = "may take or return a secret, which the log would store: delete the action from the manifest unless \
+                  agents need it";
+    let secret = may_handle_secrets(name.as_str(), action).then(|| secret.to_owned());
+    moves_money
+        .then_some(money)
+        .into_iter()
+        .chain(open)
+        .chain(secret)
+}
+
+fn table(screen: Screen, actions: &[Listed<'_>], is_split: bool) -> String {
+    let row = |(skill, name, action): &Listed| {
+        let risk = match action.risk {
+            DeclaredRisk::Low => "low",
+            DeclaredRisk::Medium => "medium",
+            DeclaredRisk::High => "high",
+        };
+        let description = action.description.as_deref().unwrap_or_default();
+        let first_line = description.lines().next().unwrap_or_default();
+        vec![
+            if is_split {
+                format!("{skill}/{name}")
+            } else {
+                name.to_string()
+            },
+            effect(action.effect).to_owned(),
+            risk.to_owned(),
+            first_line.chars().take(DESCRIPTION_CHARS_MAX).collect(),
+        ]
+    };
+    let rows: Vec<_> = actions.iter().map(row).collect();
+    screen.table(&["ACTION", "EFFECT", "RISK", "DESCRIPTION"], &rows)
+}
+
+/// Formats one line per distinct message, listing the actions that it applies to.
+fn notes(notes: &[Note]) -> Vec<String> {
+    let mut grouped: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for note in notes {
+        let names = grouped.entry(&note.message).or_default();
+        names.extend(note.action.as_ref().map(ActionName::as_str));
+    }
+    let line = |(message, names): (&str, Vec<&str>)| {
+        let subject = match names.split_at_checked(NAMED_MAX) {
+            Some((named, rest @ [_, ..])) => {
+                format!(
+                    " {} and {} more (see `--json`)",
+                    named.join(", "),
+                    rest.len()
+                )
+            }
+            _ if names.is_empty() => String::new(),
+            _ => format!(" {}", names.join(", ")),
+        };
+        plain(&format!("note{subject}: {message}"))
+    };
+    grouped.into_iter().map(line).collect()
+}
+
+fn diff(heading: &str, changes: &[Change]) -> Vec<String> {
+    if changes.is_empty() {
+        return Vec::new();
+    }
+    let short =
+        |value: &Value| -> String { value.to_string().chars().take(VALUE_CHARS_MAX).collect() };
+    let line = |Change { path, from, to }: &Change| {
+        let path = path
+            .trim_start_matches('/')
+            .replacen("/definition/", "/", 1);
+        plain(&match (from.as_ref().map(short), to.as_ref().map(short)) {
+            (Some(from), Some(to)) => format!("  ~ {path}: {from} -> {to}"),
+            (None, to) => format!("  + {path}: {}", to.unwrap_or_default()),
+            (Some(from), None) => format!("  - {path}: {from}"),
+        })
+    };
+    let mut lines = vec![String::new(), heading.to_owned()];
+    lines.extend(changes.iter().take(CHANGES_MAX).map(line));
+    if let Some(rest @ 1..) = changes.len().checked_sub(CHANGES_MAX) {
+        lines.push(format!("  and {rest} more; `--json` lists all"));
+    }
+    lines
+}

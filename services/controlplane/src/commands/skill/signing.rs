@@ -1,0 +1,93 @@
+//! `skill keygen` and `skill sign`.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use client::failure::Failure;
+use contracts::time::Timestamp;
+use host::clock::{Ambient as _, System};
+use ops::{
+    keys::{make_key, signed},
+    manifest::read_manifest,
+};
+use serde_json::json;
+use skills::{
+    review::{self, Review},
+    signature::Validity,
+};
+use terminal::{screen::put, session::Global};
+
+use super::remark;
+
+pub fn keygen(global: &Global, out: &Path) -> Result<(), Failure> {
+    if out.exists() {
+        return Err(Failure::Usage(format!(
+            "`{}` already exists: keys are never overwritten",
+            out.display()
+        )));
+    }
+    let public_key = make_key(out)?;
+    let report = json!({ "privateKeyFile": out, "publicKey": public_key });
+    global.screen().answer(&report, || {
+        format!(
+            "private key  {}\npublic key   {public_key}\ntrust it by adding it to a publisher in \
+             the bundle's `trust`, as `{{\"publicKey\": \"…\"}}`",
+            out.display()
+        )
+    });
+    Ok(())
+}
+
+pub fn sign(
+    global: &Global,
+    manifest: &Path,
+    key: Option<PathBuf>,
+    out: Option<&Path>,
+    expires_at: Option<Timestamp>,
+) -> Result<(), Failure> {
+    let unsigned = read_manifest(manifest)?;
+    // Sign despite review errors, because the manifest may be intended for another control plane.
+    let Review { faults, warnings } = review::complete(&unsigned);
+    remark(global.screen(), "fault", &faults);
+    remark(global.screen(), "warning", &warnings);
+    let key = match key {
+        Some(key) => key,
+        None => publisher_key(global, &unsigned.publisher.id)?,
+    };
+    let validity = Validity {
+        issued_at: Some(System.now()),
+        expires_at,
+    };
+    let signed = signed(&unsigned, &key, validity)?;
+    let text = serde_json::to_string_pretty(&signed).map_err(anyhow::Error::new)?;
+    let Some(out) = out else {
+        put(&text);
+        return Ok(());
+    };
+    fs::write(out, text + "\n").with_context(|| format!("cannot write `{}`", out.display()))?;
+    let report = json!({ "manifest": out, "publisher": signed.publisher.id });
+    global.screen().answer(&report, || {
+        format!("signed for `{}`: {}", signed.publisher.id, out.display())
+    });
+    Ok(())
+}
+
+pub fn publisher_key(global: &Global, publisher: &str) -> Result<PathBuf, Failure> {
+    let keys = global.context()?.keys.ok_or_else(|| {
+        Failure::Usage("the context has no key directory: specify a key with `--key`".to_owned())
+    })?;
+    // The publisher name comes from an untrusted file, so use only its last path component.
+    let key = Path::new(publisher)
+        .file_name()
+        .map(|name| keys.join(format!("{}.pem", name.display())));
+    match key.filter(|key| key.is_file()) {
+        Some(key) => Ok(key),
+        None => Err(Failure::Usage(format!(
+            "no key for publisher `{publisher}` in `{}`: specify one with `--key`",
+            keys.display()
+        ))),
+    }
+}

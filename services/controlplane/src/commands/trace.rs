@@ -1,0 +1,135 @@
+//! `trace get`: the events of an execution, in order.
+
+use std::{
+    fmt::Write as _,
+    path::{Path, PathBuf},
+};
+
+use audit::recording::{Execution, Recording};
+use client::{calls::trace, failure::Failure};
+use contracts::{
+    ids::{ExecutionId, WorkspaceId},
+    operations::trace::{GetOutput, TraceEntry},
+    position::Positions,
+};
+use domain::trace::Payloads;
+use serde_json::Value;
+use terminal::{
+    screen::{Screen, pretty},
+    session::Global,
+};
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Show all events of an execution in order
+    Get {
+        /// Execution ID
+        execution: ExecutionId,
+        /// Include event payloads, which contain personal data
+        #[arg(long)]
+        payloads: bool,
+        /// Return data at least as recent as this log position, taken from an earlier response
+        #[arg(long, value_name = "POSITION", conflicts_with = "from")]
+        at_least: Option<Positions>,
+        /// Read a file written by `events export` or `evidence get` instead of querying the server; works offline
+        #[arg(long, value_name = "FILE")]
+        from: Option<PathBuf>,
+        /// Workspace of the execution, if the file contains this ID in several workspaces
+        #[arg(long, requires = "from")]
+        workspace: Option<WorkspaceId>,
+    },
+}
+
+pub async fn run(command: Command, global: &Global) -> Result<(), Failure> {
+    let Command::Get {
+        execution,
+        payloads,
+        at_least,
+        from,
+        workspace,
+    } = command;
+    let output = if let Some(file) = from {
+        recorded(&file, execution, payloads, workspace.as_ref()).await?
+    } else {
+        let session = global.session("admin")?;
+        trace(&session.api, execution, payloads, at_least).await?
+    };
+    let screen = global.screen();
+    screen.answer(&output, || {
+        let mut text = table(screen, &output.entries);
+        if payloads {
+            for entry in &output.entries {
+                let payload = entry.payload.clone().unwrap_or_default();
+                let version = entry.version.unwrap_or_default();
+                let event = screen.bold(entry.event.as_deref().unwrap_or_default());
+                let shown = pretty(&Value::Object(payload), "  ");
+                // Writing to a String cannot fail.
+                let _ = write!(text, "\n\n{version} {event}\n{shown}");
+            }
+        }
+        text
+    });
+    Ok(())
+}
+
+/// Builds the same response as the projector, from a file.
+async fn recorded(
+    file: &Path,
+    execution_id: ExecutionId,
+    payloads: bool,
+    workspace: Option<&WorkspaceId>,
+) -> Result<GetOutput, Failure> {
+    let recording = Recording::open(file).await?;
+    let Execution { events, last, .. } = recording.execution(execution_id, workspace).await?;
+    let payloads = if payloads {
+        Payloads::Whole
+    } else {
+        Payloads::Masked
+    };
+    Ok(GetOutput {
+        execution_id,
+        entries: domain::trace::entries(&events, payloads),
+        next_after: None,
+        position: last.map(Positions::from),
+    })
+}
+
+/// Formats a table with one row per event.
+pub fn table(screen: Screen, entries: &[TraceEntry]) -> String {
+    let begun = entries.first().map(|entry| entry.timestamp);
+    let rows: Vec<_> = entries
+        .iter()
+        .map(|entry| {
+            let after = begun.map_or(0, |begun| entry.timestamp.since_ms(begun));
+            let hash = entry.hash.map(|hash| hash.to_string()).unwrap_or_default();
+            vec![
+                entry
+                    .version
+                    .map(|version| version.to_string())
+                    .unwrap_or_default(),
+                format!("+{after} ms"),
+                entry
+                    .event
+                    .clone()
+                    .unwrap_or_else(|| entry.stage.as_str().to_owned()),
+                entry
+                    .step_id
+                    .as_ref()
+                    .map(ToString::to_string)
+                    .unwrap_or_default(),
+                entry.status.as_str().to_owned(),
+                entry
+                    .actor_id
+                    .as_ref()
+                    .map(ToString::to_string)
+                    .or_else(|| entry.service.clone())
+                    .unwrap_or_default(),
+                hash.get(..12).unwrap_or_default().to_owned(),
+            ]
+        })
+        .collect();
+    screen.table(
+        &["#", "AFTER", "EVENT", "STEP", "STATUS", "BY", "HASH"],
+        &rows,
+    )
+}

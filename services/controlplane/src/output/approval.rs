@@ -1,0 +1,108 @@
+//! The context that an approver needs before voting: amounts, changes, comments and similar steps.
+
+use contracts::{
+    operations::approval::{AlikeStatus, ApprovalSummary},
+    time::Timestamp,
+    wording::money,
+};
+use host::clock::Ambient as _;
+use terminal::screen::{Screen, spaced};
+
+/// Items per page: the server's maximum.
+pub const PAGE: u32 = 500;
+
+/// Formats the context of an approval: the amount, input changes, earlier effects, comments, whether the caller has
+/// disconnected, and possible duplicates.
+pub fn weighed(screen: Screen, item: &ApprovalSummary, now: Timestamp) -> Vec<String> {
+    // Older servers do not send `amount_text`.
+    let amount = item
+        .amount_text
+        .clone()
+        .or_else(|| item.amount.as_ref().map(money));
+    let mut lines: Vec<String> = amount
+        .map(|amount| screen.told("amount", &amount))
+        .into_iter()
+        .collect();
+    for change in item.changes.iter().flatten() {
+        let reason = change
+            .reason
+            .as_ref()
+            .map(|it| format!(": {it}"))
+            .unwrap_or_default();
+        let text = format!("{} {} ago{reason}", change.headline(), ago(change.at, now));
+        lines.push(screen.told("changed", &text));
+        lines.extend(change.fields.iter().flatten().map(|field| {
+            let shown = |value: &Option<_>| value.as_ref().map_or("(none)".to_owned(), spaced);
+            screen.told(
+                "",
+                &format!(
+                    "{}: {} -> {}",
+                    field.path,
+                    shown(&field.before),
+                    shown(&field.after)
+                ),
+            )
+        }));
+        lines.extend(
+            change
+                .has_more_fields
+                .map(|_| screen.told("", "and more fields")),
+        );
+    }
+    for id in item.approval.excluded.iter().flatten() {
+        lines.push(screen.told(
+            "excluded",
+            &format!("`{id}` influenced the inputs and cannot approve"),
+        ));
+    }
+    let earlier = item.earlier_effects.iter().flatten();
+    lines.extend(earlier.map(|it| screen.told("earlier", &it.headline())));
+    let comments = item.comments.as_deref().unwrap_or_default();
+    let older = (item.comment_count.unwrap_or(0) as usize).saturating_sub(comments.len());
+    if older > 0 {
+        lines.push(screen.told(
+            "comments",
+            &format!("{older} older: run `execution get` to list them"),
+        ));
+    }
+    lines.extend(comments.iter().map(|it| {
+        screen.told(
+            "comment",
+            &format!("`{}`, {} ago: {}", it.by, ago(it.at, now), it.text),
+        )
+    }));
+    if let Some(at) = item.caller_disconnected_at {
+        let ago = ago(at, now);
+        let text = format!("disconnected {ago} ago and may never see the result");
+        lines.push(screen.told("caller", &text));
+    }
+    let Some(alike) = &item.alike else {
+        return lines;
+    };
+    lines.push(screen.told("duplicates", "same action, same inputs:"));
+    lines.extend(alike.iter().map(|step| {
+        let ago = ago(step.since, now);
+        let stands = match step.status {
+            AlikeStatus::Waiting => format!("requested {ago} ago, not started"),
+            AlikeStatus::Started => format!("started {ago} ago"),
+            AlikeStatus::Completed => format!("completed {ago} ago"),
+            AlikeStatus::MayHaveBeenDone => format!("outcome unknown, {ago} ago"),
+        };
+        screen.told(
+            "",
+            &format!("{} {}: {stands}", step.execution_id, step.step_id),
+        )
+    }));
+    lines
+}
+
+/// Formats the time from `since` to `now` in the largest whole unit.
+pub fn ago(since: Timestamp, now: Timestamp) -> String {
+    let seconds = now.since_ms(since) / 1000;
+    let units = [("d", 86_400), ("h", 3600), ("min", 60)];
+    let (unit, length) = units
+        .into_iter()
+        .find(|(_, length)| seconds >= *length)
+        .unwrap_or(("s", 1));
+    format!("{} {unit}", seconds / length)
+}

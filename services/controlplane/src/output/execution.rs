@@ -1,0 +1,58 @@
+//! Text that describes the steps and approvals of an execution.
+
+use contracts::{
+    facts::{Actor, Eligible},
+    manifest::Effect,
+    operations::execution::{ExecutionRecord, OpenApproval},
+};
+use terminal::screen::{count, plain};
+
+/// Returns warnings about steps with an unknown outcome. They must be shown before anything else.
+pub fn in_doubt(record: &ExecutionRecord) -> impl Iterator<Item = String> {
+    let steps = record.steps.iter().flatten();
+    steps.filter_map(|step| {
+        let doubt = step.may_have_been_done.as_ref()?;
+        let message = plain(&doubt.message);
+        Some(format!(
+            "step `{}` {message}, since {}",
+            step.id, doubt.since
+        ))
+    })
+}
+
+/// Formats the terms of an approval: eligible approvers, quorum and expiry.
+pub fn terms(approval: &OpenApproval) -> String {
+    let name = |eligible: &Eligible| match eligible {
+        Eligible::Grant(grant) => format!("anyone with `{grant}`"),
+        Eligible::Principal(id) => id.to_string(),
+    };
+    let deputies = approval.deputies.iter().flatten();
+    let deputies =
+        deputies.map(|it| format!("{} (from {} until {})", name(&it.who), it.from, it.until));
+    let eligible: Vec<_> = approval.eligible.iter().map(name).chain(deputies).collect();
+    format!(
+        "  {} of {} so far; approvers: {}, excluding the requester; expires at {}",
+        approval.votes.len(),
+        count(approval.quorum.into(), "vote"),
+        eligible.join(", "),
+        approval.expires_at
+    )
+}
+
+/// Formats an actor: the principal acted for and, if different, the principal that acted on its behalf.
+pub fn named(actor: &Actor) -> String {
+    match &actor.via {
+        Some(via) => format!("{} (via {via})", actor.id),
+        None => actor.id.to_string(),
+    }
+}
+
+pub fn effect(effect: Effect) -> &'static str {
+    match effect {
+        Effect::Read => "read",
+        Effect::Write => "write",
+        Effect::External => "external",
+        Effect::Money => "money",
+        Effect::Irreversible => "irreversible",
+    }
+}

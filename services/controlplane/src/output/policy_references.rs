@@ -1,0 +1,189 @@
+//! Finds rules that can never match because they refer to a skill or action that is not installed, or read an input
+//! that their actions do not expose.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use client::api::Api;
+use contracts::{bundle::Bundle, operations::action::ActionSummary, wording::slips};
+use domain::skill::part_number;
+use host::clock::{Ambient as _, System};
+use mcp::catalogue;
+use policy::{
+    engine::Engine,
+    limits::{BUILT_IN_KEYS, restarts},
+};
+use terminal::session::Global;
+
+/// How long `policy check`, which also works offline, waits for a control plane.
+const REACHABLE_WITHIN: Duration = Duration::from_secs(5);
+
+/// Returns the [`warnings`] if a control plane is reachable. Otherwise, warns that the names were not checked.
+pub async fn if_reachable(global: &Global, bundle: &Bundle) -> Vec<String> {
+    let Ok(session) = global.session("admin") else {
+        return unchecked(bundle);
+    };
+    let warnings = tokio::time::timeout(REACHABLE_WITHIN, warnings(&session.api, bundle));
+    warnings.await.unwrap_or_else(|_| unchecked(bundle))
+}
+
+fn unchecked(bundle: &Bundle) -> Vec<String> {
+    let names_any = Engine::load(bundle).is_ok_and(|it| it.named_resources().next().is_some());
+    let has_names = names_any || !bundle.limits.is_empty() || !bundle.inputs.is_empty();
+    let warning = "skill, action and input names were not checked, because the installed skills could not be listed";
+    has_names.then(|| warning.to_owned()).into_iter().collect()
+}
+
+async fn installed(api: &Api) -> Option<Vec<ActionSummary>> {
+    let (mut installed, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = catalogue::page(api, None, cursor).await.ok()?;
+        installed.extend(page.items);
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            return Some(installed);
+        }
+    }
+}
+
+/// Returns the warnings about replacing the active bundle with this one: budgets that would reset, and rules that
+/// can never match.
+pub async fn warnings(api: &Api, bundle: &Bundle) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if !bundle.limits.is_empty()
+        && let Ok(active) = client::calls::policy(api, None, None).await
+    {
+        warnings = restarts::warnings(&active.bundle, bundle, System.now());
+    }
+    warnings.extend(unmatched(api, bundle).await);
+    warnings
+}
+
+/// Returns a warning for each rule that can never match.
+async fn unmatched(api: &Api, bundle: &Bundle) -> Vec<String> {
+    let Ok(engine) = Engine::load(bundle) else {
+        return Vec::new();
+    };
+    let by_policies = engine
+        .named_resources()
+        .map(|(id, name)| (format!("policy `{id}`"), name));
+    let by_limits = bundle.limits.iter().flat_map(|(id, limit)| {
+        limit
+            .of
+            .iter()
+            .map(move |name| (format!("limit `{id}`"), name.clone()))
+    });
+    let named: BTreeSet<_> = by_policies.chain(by_limits).collect();
+    if named.is_empty() && bundle.inputs.is_empty() {
+        return Vec::new();
+    }
+    let Some(installed) = installed(api).await else {
+        return unchecked(bundle);
+    };
+    let is_installed = |name: &str| {
+        installed
+            .iter()
+            .any(|it| it.uses == name || it.skill_key.as_str() == name)
+    };
+    let unknown = named.iter().filter(|(_, name)| !is_installed(name));
+    let warning = |(rule, name): &(String, String)| {
+        let action = name.split_once('/').map(|(_, action)| action);
+        let similar = installed
+            .iter()
+            .filter(|it| Some(it.action.as_str()) == action || slips(&it.uses, name) <= 2);
+        let similar = similar.min_by_key(|it| slips(&it.uses, name));
+        let hint = similar.map_or_else(String::new, |it| format!(": did you mean `{}`?", it.uses));
+        format!("{rule} refers to `{name}`, which is not installed{hint}")
+    };
+    let skills: BTreeSet<&str> = installed.iter().map(|it| it.skill_key.as_str()).collect();
+    unknown
+        .map(warning)
+        .chain(engine.misused_resources())
+        .chain(omitted_parts(&named, &skills))
+        .chain(hidden_inputs(&engine, bundle, &installed))
+        .collect()
+}
+
+/// Returns a warning for each input that a policy reads but none of its actions exposes, and for each action that
+/// does not expose an input that its limit counts by.
+fn hidden_inputs(engine: &Engine, bundle: &Bundle, installed: &[ActionSummary]) -> Vec<String> {
+    let exposes =
+        |action: &ActionSummary, input: &str| action.visible.iter().flatten().any(|it| it == input);
+    let remedy = "add it to `visible` in the action's manifest";
+    let mut warnings = Vec::new();
+    for (id, input) in engine.read_inputs() {
+        let mut exposing = installed.iter().filter(|it| exposes(it, input));
+        if !exposing.any(|it| engine.considered(&it.skill_key, &it.action).contains(id)) {
+            warnings.push(format!(
+                "policy `{id}` reads the input `{input}`, but none of the actions it covers exposes that \
+                 input: {remedy}"
+            ));
+        }
+    }
+    for (name, limit) in &bundle.limits {
+        let covered = installed.iter();
+        for action in covered
+            .filter(|it| limit.of.contains(&it.uses) || limit.of.contains(it.skill_key.as_str()))
+        {
+            let inputs = limit
+                .by
+                .iter()
+                .filter(|by| !BUILT_IN_KEYS.contains(&by.as_str()));
+            warnings.extend(inputs.filter(|by| !exposes(action, by)).map(|by| {
+                format!(
+                    "limit `{name}` counts by `{by}`, which `{}` does not expose: {remedy}",
+                    action.uses
+                )
+            }));
+        }
+    }
+    warnings
+}
+
+/// Returns a warning for each rule that refers to a split skill but omits one of its parts.
+fn omitted_parts(named: &BTreeSet<(String, String)>, skills: &BTreeSet<&str>) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (rule, name) in named {
+        let Ok(key) = name.parse() else {
+            continue;
+        };
+        let parts = skills.iter().filter(|it| part_number(&key, it).is_some());
+        let omitted = parts.filter(|it| !named.contains(&(rule.clone(), (**it).to_owned())));
+        warnings.extend(
+            omitted.map(|part| {
+                format!("{rule} refers to `{name}` but does not cover its part `{part}`")
+            }),
+        );
+    }
+    warnings
+}
+
+/// Returns warnings for the rules of the active policy that can never match.
+pub async fn of_active(api: &Api) -> Vec<String> {
+    match client::calls::policy(api, None, None).await {
+        Ok(active) => unmatched(api, &active.bundle).await,
+        Err(_) => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_that_omits_a_part_gets_a_warning() {
+        let named = [
+            ("a", "shop"),
+            ("b", "shop"),
+            ("b", "shop-part2"),
+            ("c", "shop/pay"),
+        ];
+        let named = named
+            .map(|(rule, name)| (rule.to_owned(), name.to_owned()))
+            .into();
+        let warnings = omitted_parts(&named, &["shop", "shop-part2", "shopping"].into());
+        assert_eq!(
+            warnings,
+            ["a refers to `shop` but does not cover its part `shop-part2`"]
+        );
+    }
+}

@@ -1,0 +1,225 @@
+//! Follows an execution and prints one line per event.
+
+use std::{pin::pin, time::Duration};
+
+use client::{
+    calls,
+    failure::{Failure, found},
+    feed::{CloudEvent, Feed},
+};
+use contracts::{event::EventName, ids::ExecutionId, position::Positions, time::Timestamp};
+use serde_json::Value;
+use terminal::{
+    screen::{Screen, is_closed, plain, shortened},
+    session::Session,
+};
+use tokio::time::sleep;
+
+use crate::output::execution::in_doubt;
+
+/// The maximum length of an event's summary.
+const SUMMARY_CHARS_MAX: usize = 100;
+
+/// The maximum number of findings shown. An invalid plan may have hundreds, and `execution get` shows them all.
+const FINDINGS_SHOWN_MAX: usize = 20;
+
+/// The idle time after which hints are printed. All past events have been read by then, so the hints reflect what
+/// the execution is currently waiting for.
+const QUIET_AFTER: Duration = Duration::from_millis(300);
+
+/// What the execution is waiting for, based on the events read so far.
+#[derive(Default)]
+struct Waits {
+    draft: bool,
+    votes: Vec<String>,
+}
+
+/// Prints events until the execution finishes. Fails unless it completed successfully.
+pub async fn follow(session: &Session, execution: ExecutionId) -> Result<(), Failure> {
+    let screen = session.screen;
+    let mut feed = Feed::of(&session.api, execution);
+    let mut waits = Waits::default();
+    let mut begun = None;
+    let mut ended = None;
+    loop {
+        let mut next = pin!(feed.next());
+        let event = tokio::select! {
+            biased;
+            event = &mut next => event,
+            () = sleep(QUIET_AFTER), if waits.any() => {
+                for hint in waits.hints(session, execution) {
+                    screen.line(&screen.waiting(&format!("        {hint}")));
+                }
+                if is_closed() {
+                    return Ok(());
+                }
+                next.await
+            }
+        };
+        let Some(event) = event? else { break };
+        let first = *begun.get_or_insert(event.time);
+        screen.answer(&event, || line(screen, &event, first));
+        if is_closed() {
+            return Ok(());
+        }
+        waits.take_in(&event);
+        ended = event.known();
+    }
+    if ended == Some(EventName::ExecutionCompleted) {
+        return Ok(());
+    }
+    tell_why(session, execution, feed.position()).await;
+    Err(Failure::Unsuccessful(
+        "the execution did not complete".to_owned(),
+    ))
+}
+
+/// Prints why the execution did not complete, if the identity is allowed to see that.
+async fn tell_why(session: &Session, execution_id: ExecutionId, at_least: Option<Positions>) {
+    let Ok(output) = calls::execution(&session.api, execution_id, at_least).await else {
+        return;
+    };
+    for doubt in in_doubt(&output.execution) {
+        let line = format!("           {doubt}");
+        session.screen.line(&session.screen.alert(&line));
+    }
+    let findings = output.execution.findings.unwrap_or_default();
+    for line in found(findings.iter().take(FINDINGS_SHOWN_MAX)) {
+        session.screen.line(&format!("           {line}"));
+    }
+    if let Some(more @ 1..) = findings.len().checked_sub(FINDINGS_SHOWN_MAX) {
+        let all = format!("{} execution get {execution_id}", session.typed);
+        session
+            .screen
+            .line(&format!("           and {more} more: {all}"));
+    }
+}
+
+impl Waits {
+    fn take_in(&mut self, event: &CloudEvent) {
+        let step = event.text("stepId").unwrap_or_default();
+        match event.known() {
+            Some(EventName::DraftRequested) => self.draft = true,
+            Some(EventName::StepBlocked) => self.votes.push(step.to_owned()),
+            Some(EventName::ExecutionApproved | EventName::ExecutionRejected) => {
+                self.votes.retain(|waiting| waiting != step);
+            }
+            Some(EventName::PlanDrafted) => self.draft = false,
+            Some(EventName::ExecutionStopping) => *self = Self::default(),
+            Some(_) if event.is_end() => *self = Self::default(),
+            Some(_) | None => {}
+        }
+    }
+
+    fn any(&self) -> bool {
+        self.draft || !self.votes.is_empty()
+    }
+
+    /// Returns hints about which command to run next. Each hint is returned only once.
+    fn hints(&mut self, session: &Session, execution: ExecutionId) -> Vec<String> {
+        let Self { draft, votes } = std::mem::take(self);
+        let typed = &session.typed;
+        let mut hints = Vec::new();
+        if draft {
+            hints.push(
+                "waiting for a planner to send a draft: the intent has no draft, and its text matches no playbook"
+                    .to_owned(),
+            );
+            hints.push(format!(
+                "cancel it with: {typed} execution cancel {execution}"
+            ));
+        }
+        hints.extend(votes.iter().map(|step| {
+            let step = plain(step);
+            format!("waiting for approval: {typed} execution approve {execution} {step}")
+        }));
+        hints
+    }
+}
+
+/// Formats an event on one line.
+pub fn line(screen: Screen, event: &CloudEvent, first: Timestamp) -> String {
+    let after = event.time.since_ms(first);
+    let after = screen.faint(&format!("{after:>6} ms"));
+    format!("{after}  {}", named(screen, event))
+}
+
+/// Formats the event's name, colored by its meaning, followed by its summary.
+pub fn named(screen: Screen, event: &CloudEvent) -> String {
+    let name = format!("{:<29}", plain(event.name()));
+    let name = match event.known() {
+        Some(EventName::ExecutionCompleted | EventName::StepCompleted) => screen.good(&name),
+        Some(
+            EventName::ExecutionFailed
+            | EventName::PlanRejected
+            | EventName::StepFailed
+            | EventName::ExecutionRejected
+            | EventName::ExecutionStopping,
+        ) => screen.alert(&name),
+        Some(EventName::StepBlocked) => screen.waiting(&name),
+        Some(_) | None => name,
+    };
+    format!("{name} {}", summary(event)).trim_end().to_owned()
+}
+
+/// Summarizes the details that distinguish an event from others of its type. Fields are looked up by name, so that
+/// events newer than this build also get a summary.
+fn summary(event: &CloudEvent) -> String {
+    const MEMBERS: [&str; 14] = [
+        "stepId",
+        "verdict",
+        "riskTier",
+        "tier",
+        "stepCount",
+        "deterministicHash",
+        "cause",
+        "reason",
+        "note",
+        "errorCode",
+        "errorMessage",
+        "code",
+        "attempt",
+        "text",
+    ];
+    let mut parts = Vec::new();
+    if event.text("outcome") == Some("unknown") {
+        parts.push("outcome unknown".to_owned());
+    }
+    if let Some(by) = event
+        .data
+        .get("by")
+        .and_then(|by| by.get("id"))
+        .and_then(Value::as_str)
+    {
+        parts.push(format!("by {by}"));
+    }
+    for member in MEMBERS {
+        match event.data.get(member) {
+            Some(Value::String(text)) if member == "stepId" => parts.push(text.clone()),
+            Some(Value::String(text)) if member == "deterministicHash" => {
+                parts.push(format!("hash {}", text.get(..12).unwrap_or(text)));
+            }
+            Some(Value::String(text)) => parts.push(text.clone()),
+            Some(Value::Number(number)) => parts.push(format!("{member} {number}")),
+            Some(Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_)) | None => {}
+        }
+    }
+    if let Some(output) = event.data.get("output") {
+        parts.push(output.to_string());
+    }
+    for finding in event
+        .data
+        .get("findings")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten()
+    {
+        parts.extend(
+            finding
+                .get("code")
+                .and_then(Value::as_str)
+                .map(str::to_owned),
+        );
+    }
+    shortened(&plain(&parts.join(", ")), SUMMARY_CHARS_MAX)
+}

@@ -1,0 +1,384 @@
+//! `demo`: runs a control plane, a worker and six intents in real processes, and reports what happens.
+//!
+//! * [`carried`]: the files of `deploy/demo`, embedded in the binary
+//! * [`script`]: the scenario that those files describe
+//! * [`worker`]: runs the Python worker as a child process
+//! * [`story`]: runs and narrates one intent
+
+pub mod carried;
+pub mod script;
+pub mod story;
+pub mod worker;
+
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use anyhow::Context as _;
+use audit::verification::again;
+use client::{
+    api::{Api, Over},
+    calls,
+    context::{Context, NatsTls},
+    failure::Failure,
+};
+use contracts::{
+    ids::{ExecutionId, StepId},
+    operations::execution::StepStatus,
+    problem::Code,
+};
+use ops::{keys, manifest};
+use replay::{Selection, Source};
+use serde_json::json;
+use skills::signature::Validity;
+use terminal::{
+    listener::Encryption,
+    screen::{Screen, count},
+    session::Global,
+    stop::Stop,
+};
+
+use self::{
+    script::Script,
+    story::{Cast, Ending},
+};
+use crate::up::{self, child::Children, directory::Directory};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// Exit when the demo is done, and fail if any outcome is unexpected; uses a temporary directory unless
+    /// `--data` is set
+    #[arg(long)]
+    once: bool,
+    /// Data directory [default: .control-plane]
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Directory of the scenario to run instead of the built-in one
+    #[arg(long, value_name = "DIR")]
+    demo_dir: Option<PathBuf>,
+    /// Path to nats-server; defaults to the one on PATH if it is 2.12 or newer, or downloads one
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "CONTROL_PLANE_NATS_SERVER",
+        hide_env_values = true
+    )]
+    nats_server: Option<PathBuf>,
+    /// Configure notifications: a file of the destinations that `notice set` can use, or `off`
+    #[arg(long, value_name = "FILE")]
+    notices: Option<up::Notices>,
+}
+
+pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
+    let screen = global.screen();
+    let named = args.demo_dir.as_deref().map(Script::read).transpose()?;
+    let stop = Stop::on_signals()?;
+    // The directory is removed at the end.
+    let temporary = match (&args.data, args.once) {
+        (None, true) => Some(
+            tempfile::Builder::new()
+                .prefix("control-plane-demo-")
+                .tempdir()
+                .context("cannot create a temporary directory")?,
+        ),
+        (Some(_), _) | (None, false) => None,
+    };
+    let data = match (&args.data, &temporary) {
+        (Some(data), _) => data.clone(),
+        (None, Some(temporary)) => temporary.path().to_owned(),
+        (None, None) => PathBuf::from(".control-plane"),
+    };
+    let directory = Directory::open(&data)?;
+    let script = if let Some(script) = named {
+        script
+    } else {
+        let files = directory.demo();
+        carried::lay_out(&files).with_context(|| format!("cannot write `{}`", files.display()))?;
+        Script::read(&files)?
+    };
+    let up_args = up_args(&args, &script, &data);
+    let mut children = Children::new(screen, stop.hurry());
+    let ended = stop
+        .unless(Box::pin(async {
+            let stage = Stage::set(&script, &directory, &up_args, screen, &mut children).await?;
+            let missed = stage.play().await?;
+            let judged = verdict(screen, &script, &missed);
+            if args.once {
+                return judged;
+            }
+            let waiting = stage.one_more().await?;
+            what_next(screen, &stage, global, waiting);
+            Ok(())
+        }))
+        .await;
+    if ended.is_ok() && !args.once {
+        stop.wait().await;
+    }
+    up::finish(&directory, screen, children).await;
+    ended
+}
+
+/// The running control plane that the demo intents are submitted to.
+struct Stage<'a> {
+    script: &'a Script,
+    directory: &'a Directory,
+    context: Context,
+    sign_in: Option<String>,
+    cast: Cast,
+    screen: Screen,
+}
+
+impl<'a> Stage<'a> {
+    /// Starts a control plane and the worker, and installs the worker's skills.
+    async fn set(
+        script: &'a Script,
+        directory: &'a Directory,
+        up_args: &up::Args,
+        screen: Screen,
+        children: &mut Children,
+    ) -> Result<Self, Failure> {
+        let plane = up::start(directory, up_args, screen, children).await?;
+        worker::start(script, directory, &plane, screen, children).await?;
+        let stage = Self {
+            script,
+            directory,
+            cast: Cast::of(&plane.context)?,
+            context: plane.context,
+            sign_in: plane.sign_in,
+            screen,
+        };
+        stage.install_skills().await?;
+        Ok(stage)
+    }
+
+    async fn install_skills(&self) -> Result<(), Failure> {
+        let admin = Api::new(&self.context, "admin", Over::Http)?;
+        let publisher = &self.script.publisher;
+        let key = self.directory.keys().join(format!("{publisher}.pem"));
+        let artifact = manifest::digest_of(&self.script.worker_program())?;
+        for manifest in &self.script.manifests {
+            let signed = keys::signed(manifest, &key, Validity::default())?;
+            let output = calls::install_skill(&admin, signed, artifact.clone())
+                .await
+                .map_err(|failure| self.of_another_build(failure))?;
+            let text = format!(
+                "{}@{}, signed by {publisher}: {}",
+                output.skill_key,
+                output.version,
+                output.status.as_str()
+            );
+            self.screen.note("skill", &text);
+        }
+        Ok(())
+    }
+
+    /// Explains a version conflict. Installed skill versions are immutable, but the demo's skills can differ
+    /// between builds.
+    fn of_another_build(&self, failure: Failure) -> Failure {
+        match &failure {
+            Failure::Refused(refusal) if refusal.code == Code::SkillVersionConflict.as_str() => {
+                Failure::Unsuccessful(format!(
+                    "`{}` was created by a different build with different skills: remove it, or specify \
+                     another directory with `--data`",
+                    self.directory.root().display()
+                ))
+            }
+            Failure::Refused(_)
+            | Failure::Unsuccessful(_)
+            | Failure::Usage(_)
+            | Failure::Unreachable { .. }
+            | Failure::Undecided(_)
+            | Failure::Interrupted
+            | Failure::Other(_) => failure,
+        }
+    }
+
+    /// Runs each intent in turn and then replays the log. Returns the unexpected outcomes.
+    async fn play(&self) -> Result<Vec<String>, Failure> {
+        let mut missed = Vec::new();
+        let number = self.script.intents.len();
+        for (index, scene) in self.script.intents.iter().enumerate() {
+            let heading = format!("{} of {number}: {}", index + 1, scene.title);
+            self.screen
+                .line(&format!("\n{}", self.screen.bold(&heading)));
+            let told = story::tell(self.script, scene, &self.cast, self.screen).await?;
+            missed.extend(differences(scene, &told));
+        }
+        missed.extend(self.replay().await?);
+        Ok(missed)
+    }
+
+    async fn replay(&self) -> Result<Option<String>, Failure> {
+        let heading = "Replay: re-evaluating every decision from the log";
+        self.screen
+            .line(&format!("\n{}", self.screen.bold(heading)));
+        let journal = ops::log::open(&self.context).await?;
+        let report = again(Source::Journal(Arc::clone(&journal)), &Selection::All).await;
+        journal.close().await;
+        let report = report?;
+        self.screen.answer(&report, || {
+            format!("  {}", report.to_string().trim_end().replace('\n', "\n  "))
+        });
+        Ok(match report.exit_code() {
+            0 => None,
+            _ => Some("replay: some decisions differ from the log".to_owned()),
+        })
+    }
+
+    /// Submits an intent that requires approval, for the user to decide on.
+    async fn one_more(&self) -> Result<Option<ExecutionId>, Failure> {
+        let waits = self.script.intents.iter().find(|scene| {
+            let vote = scene.votes.first();
+            vote.is_some_and(|vote| vote.vote == script::Choice::Approve)
+        });
+        let Some(scene) = waits else { return Ok(None) };
+        let execution = story::submit(self.script, scene, &self.cast).await?;
+        let waits = story::is_blocked(&self.cast, execution).await?;
+        Ok(waits.then_some(execution))
+    }
+}
+
+fn up_args(args: &Args, script: &Script, data: &Path) -> up::Args {
+    // With `--once`, listen on any free port to avoid conflicts with other processes.
+    up::Args {
+        data: data.to_owned(),
+        nats_url: None,
+        nats_tls: NatsTls::default(),
+        nats_passwords: None,
+        nats_server: args.nats_server.clone(),
+        streams: None,
+        durability: None,
+        listen: args.once.then_some(up::ANY_ADDRESS),
+        encryption: Encryption::default(),
+        tls_ca: None,
+        workspace: Some(script.workspace_id.clone()),
+        bridges: Vec::new(),
+        serves: script.entry_points(),
+        republish: None,
+        notices: args.notices.clone(),
+        console_url: None,
+        trust: vec![script.publisher.clone()],
+    }
+}
+
+fn differences(scene: &script::Scene, told: &Ending) -> Vec<String> {
+    let expect = &scene.expect;
+    let mut differences = Vec::new();
+    let mut compare = |what: &str, wanted: String, found: String| {
+        if wanted != found {
+            let title = &scene.title;
+            differences.push(format!("{title}: the {what} is {found}, expected {wanted}"));
+        }
+    };
+    compare(
+        "status",
+        expect.status.to_string(),
+        told.record.status.to_string(),
+    );
+    if let Some(wanted) = expect.verdict {
+        let found = told
+            .record
+            .verdict
+            .map_or("none", |verdict| verdict.as_str());
+        compare("verdict", wanted.as_str().to_owned(), found.to_owned());
+    }
+    if let Some(wanted) = &expect.error_code {
+        let found = told
+            .record
+            .failure
+            .as_ref()
+            .map(|failure| failure.code.clone());
+        compare(
+            "error",
+            wanted.clone(),
+            found.unwrap_or_else(|| "none".to_owned()),
+        );
+    }
+    if let Some(wanted) = &expect.findings {
+        let mut wanted = wanted.clone();
+        let findings = told.record.findings.iter().flatten();
+        let mut found: Vec<_> = findings.map(|finding| finding.code.clone()).collect();
+        wanted.sort();
+        found.sort();
+        compare("list of findings", wanted.join(", "), found.join(", "));
+    }
+    if let Some(wanted) = &expect.undone {
+        let steps = told.record.steps.iter().flatten();
+        let found = steps.filter(|step| step.status == StepStatus::Compensated);
+        let found: Vec<&str> = found.map(|step| step.id.as_str()).collect();
+        let wanted: Vec<&str> = wanted.iter().map(StepId::as_str).collect();
+        compare(
+            "list of compensated steps",
+            wanted.join(", "),
+            found.join(", "),
+        );
+    }
+    compare(
+        "number of votes",
+        scene.votes.len().to_string(),
+        told.votes.to_string(),
+    );
+    differences
+}
+
+fn verdict(screen: Screen, script: &Script, missed: &[String]) -> Result<(), Failure> {
+    for difference in missed {
+        screen.note("differs", difference);
+    }
+    if missed.is_empty() {
+        let text = match script.intents.len() as u64 {
+            1 => "the intent finished as expected".to_owned(),
+            number => format!("all {} finished as expected", count(number, "intent")),
+        };
+        screen.note("demo", &text);
+        Ok(())
+    } else {
+        Err(Failure::Unsuccessful(match missed.len() {
+            1 => "1 outcome was not as expected".to_owned(),
+            number => format!("{number} outcomes were not as expected"),
+        }))
+    }
+}
+
+fn what_next(screen: Screen, stage: &Stage<'_>, global: &Global, waiting: Option<ExecutionId>) {
+    let typed = global.typed_for(&stage.directory.context());
+    let report = json!({
+        "topic": "up",
+        "context": stage.directory.context(),
+        "signIn": stage.sign_in,
+        "waiting": waiting,
+    });
+    screen.answer(&report, || {
+        let mut lines = vec![
+            String::new(),
+            screen
+                .good("The demo keeps running until Ctrl-C. Sign in as the approver with this one-time link:"),
+            format!("  {}", stage.sign_in.as_deref().unwrap_or_default()),
+            screen.good("In another terminal:"),
+        ];
+        let mut say = |what: &str, command: String| {
+            lines.push(format!("  {}\n    {typed} {command}", screen.faint(what)));
+        };
+        if let Some(id) = waiting {
+            say(
+                "approve one more refund that is waiting for you",
+                format!("execution approve {id}"),
+            );
+            say(
+                "then approve the email to the customer",
+                format!("execution approve {id}"),
+            );
+            say("watch the execution resume", format!("execution watch {id}"));
+            say("see why it required approval", format!("policy explain {id} refund"));
+        }
+        say("list all executions", "execution list".to_owned());
+        say(
+            "submit your own intent",
+            "intent submit \"Please refund order 1002\" --param orderId=1002 --param \
+             amountMinor:=500 --param currency=EUR --param reason=late --watch"
+                .to_owned(),
+        );
+        lines.join("\n")
+    });
+}

@@ -1,0 +1,294 @@
+//! `up`: runs a complete control plane on one machine. The services run as supervised child processes, as does
+//! nats-server unless an external broker is specified. All data is stored in one directory.
+//!
+//! * [`args`]: the options
+//! * [`directory`]: the data directory, used by one process at a time
+//! * [`ground`]: the setup that is resolved before any process starts
+//! * [`people`]: the principals of a new control plane
+//! * [`addresses`]: keeps addresses stable across restarts
+//! * [`broker`]: finds and runs nats-server; [`staging`]: reduces its fsyncs
+//! * [`child`]: process supervision; [`sign`]: readiness checks; [`services`]: starts the services
+//! * [`bridges`]: workers that call external tools
+//! * [`gateway`]: a single address for commands and queries
+//! * [`bootstrap`]: the initial policy and its trusted publishers
+
+pub mod addresses;
+pub mod args;
+pub mod bootstrap;
+pub mod bridges;
+pub mod broker;
+pub mod child;
+pub mod directory;
+pub mod gateway;
+pub mod ground;
+pub mod people;
+pub mod services;
+pub mod sign;
+pub mod staging;
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+};
+
+use anyhow::Context as _;
+use client::{
+    context::{BrokerUser, Context, Identity, absolute},
+    failure::Failure,
+    secrets::{random_text, write_private},
+};
+use contracts::{event::Service, ids::WorkspaceId, registry::Role};
+use edge::session::codes::Codes;
+use journal::{
+    jetstream::{ConnectOptions, InstallOptions},
+    layout::StreamCount,
+    permissions::{OPERATOR, caller_name},
+};
+use ops::{
+    install::Switch,
+    keys,
+    users::{EVENTS_READER, INSTALLER, Passwords, WORKER},
+};
+use terminal::screen::Screen;
+
+use self::{
+    broker::Broker, child::Children, directory::Directory, ground::Ground, services::Found,
+};
+pub use terminal::listener::Encryption;
+
+pub use self::{
+    addresses::ANY_ADDRESS,
+    args::{Args, Notices},
+};
+
+/// A running control plane.
+pub struct Plane {
+    pub context: Context,
+    /// A one-time link that signs a browser in as the approver.
+    pub sign_in: Option<String>,
+    /// The passwords of the broker's users. Absent if the broker has no users.
+    pub passwords: Option<Passwords>,
+    /// The metrics URL of each service.
+    pub metrics: BTreeMap<Service, String>,
+}
+
+/// Starts everything. If this fails, `children` holds the processes that were already started.
+pub async fn start(
+    directory: &Directory,
+    args: &Args,
+    screen: Screen,
+    children: &mut Children,
+) -> Result<Plane, Failure> {
+    let ground = Ground::settle(directory, args, screen).await?;
+    let broker = match &args.nats_url {
+        Some(url) => Broker {
+            url: url.clone(),
+            passwords: args.nats_passwords.clone().map(Passwords),
+            replicas: None,
+            is_ours: false,
+            staging: None,
+        },
+        None => broker::start(&ground, children).await?,
+    };
+    start_on(ground, broker, children).await
+}
+
+/// Like [`start`], on a broker that is already running.
+pub async fn start_on(
+    ground: Ground<'_>,
+    broker: Broker,
+    children: &mut Children,
+) -> Result<Plane, Failure> {
+    let Ground {
+        directory,
+        args,
+        screen,
+        settings,
+        nats_tls,
+        encryption,
+        listener,
+        mut people,
+        principals,
+    } = ground;
+    let Broker {
+        url: nats_url,
+        passwords,
+        replicas,
+        is_ours,
+        staging,
+    } = broker;
+    let (streams, tls) = (settings.stream_count()?, nats_tls.options()?);
+    let installer = options(&nats_url, INSTALLER, streams, passwords.as_ref())?.tls(tls.clone());
+    // Leave an external log's setting unchanged unless the option is given.
+    let own = is_ours.then_some(settings.republish);
+    let asked = InstallOptions {
+        replicas,
+        republish: own.or_else(|| args.republish.map(Switch::is_on)),
+        inboxes: principals.workspaces(),
+        ..InstallOptions::new(streams)
+    };
+    let log = ops::install::install(&installer, asked).await?;
+    note_log(screen, &ops::install::done(&log), settings.republish);
+    if let Some(staging) = staging {
+        staging.keep_in_memory(children);
+    }
+
+    if let Some(passwords) = &passwords {
+        known_to_broker(&mut people, &settings.workspace, passwords);
+    }
+    let address = listener
+        .local_addr()
+        .context("cannot determine the listen address")?;
+    let scheme = encryption.as_ref().map_or("http", |_| "https");
+    let url = format!("{scheme}://{}", reached(address));
+    let checkpoint_key = keys::own_key(&directory.checkpoint_key())?;
+    ensure_session_key(directory)?;
+    let Found { behind, all } = services::start(
+        &services::Wanted {
+            directory,
+            nats_url: &nats_url,
+            nats_tls: &nats_tls,
+            streams,
+            durability: settings.durability,
+            passwords: passwords.as_ref(),
+            knows_callers: is_ours,
+            notices: settings.notices.as_deref(),
+            console_url: args.console_url.as_deref().unwrap_or(&url),
+        },
+        children,
+    )
+    .await?;
+    note_ready(screen, settings.notices.is_some());
+
+    let place = bridges::Place {
+        nats_url: &nats_url,
+        nats_tls: &nats_tls,
+        passwords: passwords.as_ref(),
+        workspace: &settings.workspace,
+    };
+    bridges::start(&args.bridges, directory, &place, children, screen).await?;
+
+    let codes = Codes::default();
+    let (known, agents) = (codes.clone(), behind.door(&url)?);
+    children.start_task(|stop| gateway::serve(known, listener, encryption, behind, agents, stop));
+
+    let context = Context {
+        url,
+        queries_url: None,
+        nats_url,
+        ca_file: absolute(args.tls_ca.as_deref())?,
+        cert_file: None,
+        key_file: None,
+        nats_tls,
+        workspace: settings.workspace.clone(),
+        streams: streams.get(),
+        identities: people,
+        reader: passwords.as_ref().map(|known| broker_user(OPERATOR, known)),
+        worker: passwords.as_ref().and_then(worker_user),
+        checkpoint_key: Some(checkpoint_key.to_string()),
+        keys: Some(directory.keys()),
+    };
+    let reader = options(&context.nats_url, OPERATOR, streams, passwords.as_ref())?.tls(tls);
+    bootstrap::policy(directory, &context, &reader, &args.trust, screen).await?;
+    context
+        .write(&directory.context())
+        .context("cannot write the context")?;
+    children.keep_up()?;
+    let approver = context.identities.get(Role::Approver.as_str());
+    Ok(Plane {
+        sign_in: approver.map(|it| gateway::sign_in_link(&codes, &context.url, &it.token)),
+        context,
+        passwords,
+        metrics: all
+            .into_iter()
+            .map(|(service, address)| (service, format!("http://{address}/metrics")))
+            .collect(),
+    })
+}
+
+fn ensure_session_key(directory: &Directory) -> anyhow::Result<()> {
+    if !directory.session_key().exists() {
+        write_private(&directory.session_key(), random_text().as_bytes())
+            .context("cannot write the session key")?;
+    }
+    Ok(())
+}
+
+fn note_log(screen: Screen, done: &str, is_republished: bool) {
+    screen.note("log", done);
+    if is_republished {
+        let text =
+            format!("stored events are republished under `events.` for the user `{EVENTS_READER}`");
+        screen.note("republish", &text);
+    }
+}
+
+fn note_ready(screen: Screen, has_notifier: bool) {
+    let text = "intake, planner, verifier, executor and projector are ready";
+    screen.note("services", text);
+    if has_notifier {
+        let text = "the notifier is ready; configure notification rules with `notice set`";
+        screen.note("notices", text);
+    }
+}
+
+/// Assigns broker users to the identities. An external broker (`--nats-url`) may have users only for the services.
+fn known_to_broker(
+    people: &mut BTreeMap<String, Identity>,
+    workspace: &WorkspaceId,
+    passwords: &Passwords,
+) {
+    for identity in people.values_mut() {
+        let user = broker_user(&caller_name(workspace, &identity.id), passwords);
+        identity.broker = Some(user).filter(|user| user.password_file.exists());
+    }
+}
+
+pub fn broker_user(name: &str, passwords: &Passwords) -> BrokerUser {
+    BrokerUser {
+        user: name.to_owned(),
+        password_file: passwords.file(name),
+    }
+}
+
+/// Returns the workers' broker user. An external broker (`--nats-url`) may not have one.
+fn worker_user(passwords: &Passwords) -> Option<BrokerUser> {
+    Some(broker_user(WORKER, passwords)).filter(|worker| worker.password_file.exists())
+}
+
+/// Stops everything, starting with the services so that they can release what they hold.
+pub async fn finish(directory: &Directory, screen: Screen, children: Children) {
+    // Remove the context, because other processes may reuse its addresses before it is read again.
+    let _ = std::fs::remove_file(directory.context());
+    if !children.is_empty() {
+        let text =
+            "services first, then the broker; press Ctrl-C again to kill the remaining processes";
+        screen.note("stopping", text);
+        children.stop().await;
+        screen.note("stopped", "all processes have exited");
+    }
+}
+
+/// Returns the connection options of a broker user.
+pub fn options(
+    url: &str,
+    user: &str,
+    streams: StreamCount,
+    passwords: Option<&Passwords>,
+) -> Result<ConnectOptions, Failure> {
+    let options = ConnectOptions::new(url, user).streams(streams);
+    Ok(match passwords {
+        Some(passwords) => options.credentials(user, passwords.of(user)?),
+        None => options,
+    })
+}
+
+/// Returns the address at which this machine can connect to a listener.
+fn reached(address: SocketAddr) -> SocketAddr {
+    let here: IpAddr = match address.ip() {
+        ip if !ip.is_unspecified() => ip,
+        IpAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
+        IpAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
+    };
+    SocketAddr::new(here, address.port())
+}

@@ -1,0 +1,138 @@
+//! Keeps a control plane's addresses stable across restarts, so that workers and clients reconnect automatically.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::{self, ErrorKind},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    time::Duration,
+};
+
+use anyhow::Context as _;
+use client::secrets::write_private;
+use host::clock::{Ambient as _, System};
+use terminal::screen::Screen;
+use tokio::{
+    net::TcpListener,
+    time::{Instant, sleep},
+};
+
+use super::directory::Directory;
+
+/// Any free port on the loopback interface.
+pub const ANY_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
+
+/// The start and length of the port range to choose from. It is outside the ephemeral range, so an outgoing
+/// connection cannot occupy the port when the control plane restarts.
+const PORTS: (u16, u16) = (20_000, 10_000);
+
+/// The number of ports to try before letting the OS choose one.
+const TRIES: usize = 32;
+
+/// How long to wait for the previous address to become free. A killed control plane releases its port quickly,
+/// because its broker dies with it.
+const LEFT_WITHIN: Duration = Duration::from_secs(2);
+const LOOK_AGAIN: Duration = Duration::from_millis(50);
+
+/// A component with its own address.
+#[derive(Debug, Clone, Copy)]
+pub enum Part {
+    Broker,
+    Api,
+}
+
+impl Part {
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Broker => "broker",
+            Self::Api => "api",
+        }
+    }
+}
+
+/// Listens on the component's previous address, falling back to `usual` and then to a free port. Saves the new
+/// address, and reports if the expected one was in use.
+pub async fn listen(
+    directory: &Directory,
+    part: Part,
+    ip: IpAddr,
+    usual: Option<SocketAddr>,
+    screen: Screen,
+) -> anyhow::Result<TcpListener> {
+    let before = read(directory).get(part.as_str()).copied();
+    let before = before.filter(|before| before.ip() == ip);
+    let found = match before {
+        Some(before) => as_before(before).await,
+        None => None,
+    };
+    let found = match (found, usual) {
+        (None, Some(usual)) if before != Some(usual) => TcpListener::bind(usual).await.ok(),
+        (found, _) => found,
+    };
+    let listener = match found {
+        Some(listener) => listener,
+        None => free(ip)
+            .await
+            .with_context(|| format!("cannot listen on {ip}"))?,
+    };
+    let address = listener
+        .local_addr()
+        .context("cannot determine the listen address")?;
+    let text = match (before, usual) {
+        (Some(before), _) if before != address => Some(format!(
+            "the previous {} address {before} is in use: now listening on {address}, so update any clients \
+             that connect to it",
+            part.as_str()
+        )),
+        (None, Some(usual)) if usual != address => {
+            Some(format!("{usual} is in use: using {address}"))
+        }
+        (_, _) => None,
+    };
+    if let Some(text) = text {
+        screen.note("address", &text);
+    }
+    remember(directory, part, address)?;
+    Ok(listener)
+}
+
+/// Saves the address for the next start.
+pub fn remember(directory: &Directory, part: Part, address: SocketAddr) -> anyhow::Result<()> {
+    let mut kept = read(directory);
+    if kept.insert(part.as_str().to_owned(), address) != Some(address) {
+        let bytes = serde_json::to_vec_pretty(&kept)?;
+        write_private(&directory.addresses(), &bytes).context("cannot save the addresses")?;
+    }
+    Ok(())
+}
+
+/// Reads the saved addresses. An unreadable file is harmless, because new addresses are chosen instead.
+fn read(directory: &Directory) -> BTreeMap<String, SocketAddr> {
+    let bytes = fs::read(directory.addresses()).unwrap_or_default();
+    serde_json::from_slice(&bytes).unwrap_or_default()
+}
+
+async fn as_before(address: SocketAddr) -> Option<TcpListener> {
+    let until = Instant::now() + LEFT_WITHIN;
+    loop {
+        match TcpListener::bind(address).await {
+            Ok(listener) => return Some(listener),
+            Err(error) if error.kind() == ErrorKind::AddrInUse && Instant::now() < until => {
+                sleep(LOOK_AGAIN).await;
+            }
+            Err(_) => return None,
+        }
+    }
+}
+
+async fn free(ip: IpAddr) -> io::Result<TcpListener> {
+    let (first, count) = PORTS;
+    for _ in 0..TRIES {
+        let [high, low, ..] = System.random_bytes();
+        let port = first + u16::from_be_bytes([high, low]) % count;
+        if let Ok(listener) = TcpListener::bind((ip, port)).await {
+            return Ok(listener);
+        }
+    }
+    TcpListener::bind((ip, 0)).await
+}

@@ -1,0 +1,102 @@
+//! The options of `up`.
+
+use std::{ffi::OsString, net::SocketAddr, path::PathBuf};
+
+use client::{
+    context::{NatsTls, absolute},
+    failure::Failure,
+};
+use contracts::ids::WorkspaceId;
+use edge::config::names;
+use journal::layout::StreamCount;
+use ops::install::{Survives, Switch, stream_count};
+use terminal::listener::{Encryption, listen};
+
+#[derive(Debug, Clone, clap::Args)]
+pub struct Args {
+    /// Data directory
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = ".control-plane",
+        env = "CONTROL_PLANE_DATA",
+        hide_env_values = true
+    )]
+    pub data: PathBuf,
+    /// Use the broker at this URL instead of starting one
+    #[arg(long, value_name = "URL")]
+    pub nats_url: Option<String>,
+    /// Directory with one password file per user of that broker, as written by `broker-config`
+    #[arg(long, value_name = "DIR", requires = "nats_url")]
+    pub nats_passwords: Option<PathBuf>,
+    #[command(flatten)]
+    pub nats_tls: NatsTls,
+    /// Path to nats-server; defaults to the one on PATH if it is 2.12 or newer, or downloads one
+    #[arg(
+        long,
+        value_name = "FILE",
+        env = "CONTROL_PLANE_NATS_SERVER",
+        hide_env_values = true
+    )]
+    pub nats_server: Option<PathBuf>,
+    /// Number of streams to partition executions across; fixed at the first start [default: 1]
+    #[arg(long, value_parser = stream_count)]
+    pub streams: Option<StreamCount>,
+    /// Which kind of failure an acknowledged event must survive [default: process]
+    #[arg(long, value_enum)]
+    pub durability: Option<Survives>,
+    /// Address of the API; port 0 picks a free port and reuses it on later starts [default: the previous address,
+    /// 127.0.0.1:8080, or a free port]
+    #[arg(long, value_name = "ADDRESS", value_parser = listen)]
+    pub listen: Option<SocketAddr>,
+    #[command(flatten)]
+    pub encryption: Encryption,
+    /// CA certificates that clients of the context use to verify `--tls-cert`; defaults to the system's trusted CAs
+    #[arg(long, value_name = "FILE", requires = "tls_cert")]
+    pub tls_ca: Option<PathBuf>,
+    /// Workspace of the generated identities [default: demo]
+    #[arg(long)]
+    pub workspace: Option<WorkspaceId>,
+    /// Serve the skills in this bridge file, as written by `skill import`; may be repeated
+    #[arg(long = "bridge", value_name = "FILE")]
+    pub bridges: Vec<PathBuf>,
+    /// Entry point that the worker's broker user may serve. Accepted for compatibility and has no effect, because
+    /// that user may serve every skill in the workspace
+    #[arg(long, value_name = "NAME", hide = true)]
+    pub serves: Vec<String>,
+    /// Republish stored events under `events.<workspace>.` for the broker user `events-reader`; saved for later
+    /// starts [default: off]
+    #[arg(long, value_enum, value_name = "on|off", num_args = 0..=1, default_missing_value = "on", hide_possible_values = true)]
+    pub republish: Option<Switch>,
+    /// Configure notifications: a file of the destinations that `notice set` can use, or `off`; saved for later
+    /// starts [default: off]
+    #[arg(long, value_name = "FILE", env = names::NOTICES_FILE, hide_env_values = true)]
+    pub notices: Option<Notices>,
+    /// Public URL of the console, used for links in notifications [default: the `--listen` address]
+    #[arg(long, value_name = "URL", env = names::CONSOLE_URL, hide_env_values = true)]
+    pub console_url: Option<String>,
+    /// Publishers whose development keys are added to the trust, even if a policy is already active.
+    #[arg(skip)]
+    pub trust: Vec<String>,
+}
+
+/// The notification destinations file, or `off`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Notices(PathBuf);
+
+impl From<OsString> for Notices {
+    fn from(text: OsString) -> Self {
+        Self(text.into())
+    }
+}
+
+impl Notices {
+    /// Returns the absolute path of the file, because it is also read from other working directories.
+    pub fn file(&self) -> Result<Option<PathBuf>, Failure> {
+        absolute(
+            Some(&self.0)
+                .filter(|file| file.as_os_str() != "off")
+                .map(PathBuf::as_path),
+        )
+    }
+}

@@ -1,0 +1,97 @@
+//! The initial policy. A control plane without a policy denies everything, so `up` activates the built-in default
+//! bundle with a development trust root, and reports that it did.
+
+use client::{
+    api::{Api, Over},
+    calls,
+    context::Context,
+    failure::Failure,
+};
+use contracts::bundle::Bundle;
+use journal::jetstream::ConnectOptions;
+use ops::{
+    keys::{make_key, trusted},
+    log::active_policy,
+};
+use terminal::screen::Screen;
+
+use super::directory::Directory;
+
+/// The publisher that a new control plane trusts.
+pub const PUBLISHER: &str = "development";
+
+/// Activates the default bundle if none is active. An active bundle is kept, except that missing publishers are
+/// added to its trust.
+pub async fn policy(
+    directory: &Directory,
+    context: &Context,
+    reader: &ConnectOptions,
+    trust: &[String],
+    screen: Screen,
+) -> Result<(), Failure> {
+    let active = active_policy(context, reader).await?;
+    let mut wanted: Vec<&str> = trust.iter().map(String::as_str).collect();
+    let mut bundle = if let Some(bundle) = &active {
+        bundle.clone()
+    } else {
+        wanted.push(PUBLISHER);
+        policy::shipped::default_bundle()
+    };
+    for publisher in wanted {
+        let file = directory.keys().join(format!("{publisher}.pem"));
+        if !file.exists() {
+            make_key(&file)?;
+        }
+        if add(&mut bundle, publisher, &file)? {
+            let text = format!(
+                "accepting skills signed by `{publisher}` with {} (a development trust root)",
+                file.display()
+            );
+            screen.note("trust", &text);
+        }
+    }
+    if active.as_ref() == Some(&bundle) {
+        let hash = bundle.hash().map_err(anyhow::Error::new)?;
+        screen.note("policy", &format!("bundle {hash} is active"));
+        return Ok(());
+    }
+    let admin = Api::new(context, "admin", Over::Http)?;
+    let output = calls::activate_policy(&admin, bundle).await?;
+    let text = match active {
+        Some(_) => format!(
+            "activated bundle {}: the previous bundle plus the new trusted keys",
+            output.hash
+        ),
+        None => format!(
+            "no bundle was active; activated the default bundle {}",
+            output.hash
+        ),
+    };
+    screen.note("policy", &text);
+    Ok(())
+}
+
+/// Adds a publisher's key to the bundle's trust. Returns true if the trust changed.
+fn add(bundle: &mut Bundle, publisher: &str, key: &std::path::Path) -> Result<bool, Failure> {
+    let trusted = trusted(publisher, key)?;
+    let publishers = &mut bundle.trust.publishers;
+    let Some(known) = publishers.iter_mut().find(|known| known.id == publisher) else {
+        publishers.push(trusted);
+        return Ok(true);
+    };
+    let mut added = false;
+    for key in trusted.keys {
+        if !known
+            .keys
+            .iter()
+            .any(|other| other.public_key == key.public_key)
+        {
+            known.keys.push(key);
+            added = true;
+        }
+    }
+    for provenance in trusted.provenances {
+        added |= known.provenances.insert(provenance);
+    }
+    Ok(added)
+}

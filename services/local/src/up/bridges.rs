@@ -1,0 +1,88 @@
+//! Runs bridges to existing tools as child processes.
+
+use std::{fs, path::PathBuf};
+
+use bridge::file::{BridgeFile, Tools};
+use client::{context::NatsTls, failure::Failure};
+use contracts::ids::WorkspaceId;
+use ops::users::{Passwords, WORKER};
+use terminal::{input::InputText, screen::Screen};
+use tokio::process::Command;
+
+use super::{
+    child::{Children, Recipe},
+    directory::Directory,
+    sign::Sign,
+};
+use crate::up::child;
+
+/// The log line that signals that the bridge is ready.
+pub const READY: &str = "the bridge serves";
+
+/// Reads a bridge file. Relative paths in it are resolved against its directory.
+pub fn read(path: &std::path::Path) -> Result<BridgeFile, Failure> {
+    let mut file: BridgeFile = InputText::file(path)?.document(&BridgeFile::schema())?;
+    if let Some(directory) = path.parent() {
+        file.placed_in(directory);
+    }
+    Ok(file)
+}
+
+/// The broker that bridges connect to, and the workspace that they serve.
+pub struct Place<'a> {
+    pub nats_url: &'a str,
+    pub nats_tls: &'a NatsTls,
+    pub passwords: Option<&'a Passwords>,
+    pub workspace: &'a WorkspaceId,
+}
+
+/// Starts a bridge for each file and waits until it is ready.
+pub async fn start(
+    files: &[PathBuf],
+    directory: &Directory,
+    place: &Place<'_>,
+    children: &mut Children,
+    screen: Screen,
+) -> Result<(), Failure> {
+    for (index, path) in files.iter().enumerate() {
+        let skills = read(path)?.skills;
+        let is_mcp = skills
+            .iter()
+            .any(|skill| matches!(skill.tools, Tools::Mcp(_)));
+        let unfit = |error| Failure::Usage(format!("cannot read `{}`: {error}", path.display()));
+        let mut words = vec![
+            "bridge".to_owned(),
+            if is_mcp { "mcp" } else { "http" }.to_owned(),
+            fs::canonicalize(path).map_err(unfit)?.display().to_string(),
+            format!("--nats-url={}", place.nats_url),
+            format!("--workspace={}", place.workspace),
+        ];
+        if let Some(passwords) = place.passwords {
+            words.push(format!("--nats-user={WORKER}"));
+            words.push(format!(
+                "--nats-password-file={}",
+                passwords.file(WORKER).display()
+            ));
+        }
+        words.extend(place.nats_tls.words());
+        let name = format!("bridge-{}", index + 1);
+        let program = child::program()?;
+        let recipe = Recipe {
+            log: directory.log(&name),
+            name,
+            sign: Sign::Logged(READY),
+            command: Box::new(move || {
+                let mut command = Command::new(&program);
+                command.args(&words);
+                command
+            }),
+        };
+        children.start_other(recipe).ready().await?;
+        let skills: Vec<String> = skills
+            .iter()
+            .map(|it| format!("{}@{}", it.key, it.version))
+            .collect();
+        screen.note("bridge", &format!("serving {}", skills.join(", ")));
+    }
+    Ok(())
+}

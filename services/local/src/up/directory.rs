@@ -1,0 +1,407 @@
+//! The data directory of one control plane. It is private to its owner and used by one process at a time.
+
+use std::{
+    ffi::OsStr,
+    fs::{self, DirBuilder, File, TryLockError},
+    io::{self, ErrorKind, Read as _, Seek as _, Write as _},
+    os::unix::fs::{
+        DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _,
+    },
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use client::{failure::Failure, secrets::write_private};
+use contracts::ids::WorkspaceId;
+use journal::layout::StreamCount;
+use ops::install::Survives;
+use serde::{Deserialize, Serialize};
+
+use super::args::Args;
+
+/// An example plan. It uses `echo`, which is built into every executor.
+const EXAMPLE: &str = r#"{
+  "steps": [
+    { "id": "hello", "uses": "core.echo/echo", "with": { "message": "hello" } }
+  ]
+}
+
+"#;
+
+const LOCK: &str = "lock";
+const SETTINGS: &str = "settings.json";
+
+/// The directory format version. Increment it for any change that older releases would misread.
+const FORMAT: u32 = 1;
+
+/// The file with the identities that `up` created and their tokens.
+pub const CREDENTIALS: &str = "credentials.json";
+
+/// Files that an interrupted first start may leave before the settings are written.
+const BEFORE_SETTINGS: [&str; 9] = [
+    LOCK,
+    "secrets",
+    "keys",
+    "logs",
+    "broker",
+    "run",
+    "examples",
+    ".gitignore",
+    "settings.part",
+];
+
+/// The data directory, locked while a process uses it.
+pub struct Directory {
+    root: PathBuf,
+    /// The lock file. The lock is released when the file is closed, however the process exits.
+    _lock: File,
+}
+
+/// Settings that persist across restarts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Settings {
+    pub workspace: WorkspaceId,
+    pub streams: u8,
+    pub durability: Survives,
+    /// The entry points granted to the worker's broker user. That user may serve every skill in the workspace, but
+    /// an older version started in this directory needs the list.
+    pub serves: Vec<String>,
+    /// True if stored events are republished.
+    #[serde(default)]
+    pub republish: bool,
+    /// The notification destinations file. If absent, no notifier runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notices: Option<PathBuf>,
+    /// See [`FORMAT`]. Missing in directories written by the first version.
+    #[serde(default = "first_format")]
+    format: u32,
+}
+
+fn first_format() -> u32 {
+    1
+}
+
+impl Directory {
+    pub fn open(path: &Path) -> Result<Self, Failure> {
+        Self::prepared(path).map_err(|failure| match failure {
+            // A file system error.
+            Failure::Other(error) => Failure::Unsuccessful(format!(
+                "{error:#}\nspecify a writable directory with `--data`"
+            )),
+            other @ (Failure::Refused(_)
+            | Failure::Unsuccessful(_)
+            | Failure::Usage(_)
+            | Failure::Unreachable { .. }
+            | Failure::Undecided(_)
+            | Failure::Interrupted) => other,
+        })
+    }
+
+    fn prepared(path: &Path) -> Result<Self, Failure> {
+        make_private(path)?;
+        let root = path
+            .canonicalize()
+            .with_context(|| format!("cannot use `{}`", path.display()))?;
+        claim(&root)?;
+        let lock = lock(&root.join(LOCK))?;
+        let directory = Self { root, _lock: lock };
+        for part in [
+            directory.secrets(),
+            directory.keys(),
+            directory.logs(),
+            directory.broker(),
+            directory.run(),
+            directory.examples(),
+        ] {
+            make_private(&part)?;
+        }
+        // Stale addresses from an earlier run would be mistaken for this run's.
+        remove_addresses(&directory.run()).context("cannot clear `run`")?;
+        fs::write(directory.example(), EXAMPLE).context("cannot write the example")?;
+        // The directory contains secrets and may be inside a Git checkout.
+        match File::create_new(directory.root.join(".gitignore")) {
+            Ok(mut file) => file
+                .write_all(b"*\n")
+                .context("cannot write `.gitignore`")?,
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+            Err(error) => {
+                return Err(anyhow::Error::new(error)
+                    .context("cannot write `.gitignore`")
+                    .into());
+            }
+        }
+        Ok(directory)
+    }
+
+    pub fn root(&self) -> &Path {
+        &self.root
+    }
+
+    /// Returns the directory of broker passwords.
+    pub fn secrets(&self) -> PathBuf {
+        self.root.join("secrets")
+    }
+
+    /// Returns the path of the key that signs log checkpoints.
+    pub fn checkpoint_key(&self) -> PathBuf {
+        self.secrets().join("checkpoints.pem")
+    }
+
+    /// Returns the path of the key that seals browser sessions.
+    pub fn session_key(&self) -> PathBuf {
+        self.secrets().join("sessions.key")
+    }
+
+    /// Returns the directory of publishers' private keys.
+    pub fn keys(&self) -> PathBuf {
+        self.root.join("keys")
+    }
+
+    pub fn logs(&self) -> PathBuf {
+        self.root.join("logs")
+    }
+
+    pub fn log(&self, child: &str) -> PathBuf {
+        self.logs().join(format!("{child}.log"))
+    }
+
+    /// Returns the directory of the broker's configuration and streams.
+    pub fn broker(&self) -> PathBuf {
+        self.root.join("broker")
+    }
+
+    /// Returns the directory where children write their addresses.
+    pub fn run(&self) -> PathBuf {
+        self.root.join("run")
+    }
+
+    /// Returns the path of the Prometheus targets file.
+    pub fn targets(&self) -> PathBuf {
+        self.run().join("prometheus.json")
+    }
+
+    pub fn principals(&self) -> PathBuf {
+        self.root.join("principals.json")
+    }
+
+    pub fn credentials(&self) -> PathBuf {
+        self.root.join(CREDENTIALS)
+    }
+
+    pub fn context(&self) -> PathBuf {
+        self.root.join("context.json")
+    }
+
+    /// Returns the path of the file with the last broker and API addresses.
+    pub fn addresses(&self) -> PathBuf {
+        self.root.join("addresses.json")
+    }
+
+    pub fn example(&self) -> PathBuf {
+        self.examples().join("hello.json")
+    }
+
+    /// Returns the directory of the demo files: skills, intents and the worker program.
+    pub fn demo(&self) -> PathBuf {
+        self.examples().join("demo")
+    }
+
+    fn examples(&self) -> PathBuf {
+        self.root.join("examples")
+    }
+
+    pub fn read_model(&self) -> PathBuf {
+        self.root.join("read-model.sqlite")
+    }
+
+    fn settings(&self) -> PathBuf {
+        self.root.join(SETTINGS)
+    }
+}
+
+impl Settings {
+    /// Loads the settings, creating them on the first start, and applies the arguments. `--streams` and
+    /// `--workspace` cannot be changed after the first start.
+    pub fn settle(directory: &Directory, args: &Args) -> Result<Self, Failure> {
+        let file = directory.settings();
+        let before: Option<Self> = match fs::read(&file) {
+            Ok(bytes) => Some(
+                serde_json::from_slice(&bytes)
+                    .with_context(|| format!("cannot parse `{}`", file.display()))?,
+            ),
+            Err(_) => None,
+        };
+        let mut settings = before.clone().unwrap_or(Self {
+            workspace: args
+                .workspace
+                .clone()
+                .map_or_else(|| "demo".parse(), Ok)
+                .map_err(|error: contracts::ids::InvalidId| Failure::Usage(error.to_string()))?,
+            streams: args.streams.unwrap_or(StreamCount::ONE).get(),
+            durability: Survives::Process,
+            serves: Vec::new(),
+            republish: false,
+            notices: None,
+            format: FORMAT,
+        });
+        let fixed = |name: &str, is: String, wanted: Option<String>| match wanted {
+            Some(wanted) if wanted != is => Err(Failure::Usage(format!(
+                "`{}` was created with {name} {is}, not {wanted}: omit the option, or use another directory \
+                 with `--data`",
+                directory.root.display()
+            ))),
+            Some(_) | None => Ok(()),
+        };
+        let streams = args.streams.map(|streams| streams.get().to_string());
+        fixed("--streams", settings.streams.to_string(), streams)?;
+        let workspace = args.workspace.as_ref().map(ToString::to_string);
+        fixed("--workspace", settings.workspace.to_string(), workspace)?;
+        if let Some(durability) = args.durability {
+            settings.durability = durability;
+        }
+        if let Some(republish) = args.republish {
+            settings.republish = republish.is_on();
+        }
+        if let Some(notices) = &args.notices {
+            settings.notices = notices.file()?;
+        }
+        settings.serves.extend(args.serves.iter().cloned());
+        settings.serves.sort();
+        settings.serves.dedup();
+        if before.as_ref() != Some(&settings) {
+            let bytes = serde_json::to_vec_pretty(&settings).map_err(anyhow::Error::new)?;
+            write_private(&file, &bytes).context("cannot write the settings")?;
+        }
+        Ok(settings)
+    }
+
+    pub fn stream_count(&self) -> Result<StreamCount, Failure> {
+        StreamCount::try_new(self.streams).map_err(|error| Failure::Usage(error.to_string()))
+    }
+}
+
+fn make_private(path: &Path) -> Result<(), Failure> {
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(path)
+        .with_context(|| format!("cannot create `{}`", path.display()))?;
+    Ok(())
+}
+
+/// Checks that the directory is safe to use. Does not modify a directory that belongs to another user or contains
+/// unrelated files.
+fn claim(root: &Path) -> Result<(), Failure> {
+    let unusable = || format!("cannot use `{}`", root.display());
+    let metadata = fs::metadata(root).with_context(unusable)?;
+    if metadata.uid() != user() {
+        return Err(Failure::Usage(format!(
+            "`{}` belongs to another user: specify a directory that you own with `--data`",
+            root.display()
+        )));
+    }
+    if metadata.mode() & 0o022 != 0 {
+        return Err(Failure::Usage(format!(
+            "`{root}` is writable by other users: run `chmod go-w` on it if you trust its contents, or \
+             specify another directory with `--data`",
+            root = root.display()
+        )));
+    }
+    if is_newer(root) {
+        return Err(Failure::Unsuccessful(format!(
+            "`{}` was created by a newer version of `controlplane`: use that version, or another directory \
+             with `--data`",
+            root.display()
+        )));
+    }
+    if let Some(stranger) = stranger(root).with_context(unusable)? {
+        return Err(Failure::Usage(format!(
+            "`{}` contains unrelated files, such as `{stranger}`: specify a new or empty directory with `--data`",
+            root.display()
+        )));
+    }
+    fs::set_permissions(root, fs::Permissions::from_mode(0o700)).with_context(unusable)?;
+    Ok(())
+}
+
+/// Returns true if the directory has a newer format than this version supports.
+fn is_newer(root: &Path) -> bool {
+    #[derive(Deserialize)]
+    struct Made {
+        format: u32,
+    }
+    let settings = fs::read(root.join(SETTINGS)).unwrap_or_default();
+    serde_json::from_slice::<Made>(&settings).is_ok_and(|made| made.format > FORMAT)
+}
+
+/// Finds a file that does not belong to a control plane. Returns `None` if the directory is empty or is a control
+/// plane's.
+fn stranger(root: &Path) -> io::Result<Option<String>> {
+    let settings = fs::read(root.join(SETTINGS));
+    if settings.is_ok_and(|bytes| serde_json::from_slice::<Settings>(&bytes).is_ok()) {
+        return Ok(None);
+    }
+    let mut names = Vec::new();
+    for entry in fs::read_dir(root)? {
+        names.push(entry?.file_name().to_string_lossy().into_owned());
+    }
+    names.sort();
+    let is_begun = fs::read_to_string(root.join(LOCK))
+        .is_ok_and(|holder| holder.bytes().all(|byte| byte.is_ascii_digit()));
+    let is_known = |name: &str| is_begun && BEFORE_SETTINGS.contains(&name);
+    Ok(names.into_iter().find(|name| !is_known(name)))
+}
+
+#[expect(
+    unsafe_code,
+    reason = "the standard library does not expose the effective user ID"
+)]
+fn user() -> u32 {
+    // SAFETY: `geteuid` takes no arguments and always succeeds.
+    unsafe { libc::geteuid() }
+}
+
+fn remove_addresses(run: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(run)? {
+        let path = entry?.path();
+        let is_ours = |name: &OsStr| name == "address" || name == "ports";
+        if path.extension().is_some_and(is_ours) {
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
+}
+
+fn lock(path: &Path) -> Result<File, Failure> {
+    let mut file = File::options()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .open(path)
+        .with_context(|| format!("cannot open `{}`", path.display()))?;
+    match file.try_lock() {
+        Ok(()) => {
+            let told = file
+                .set_len(0)
+                .and_then(|()| file.rewind())
+                .and_then(|()| write!(file, "{}", std::process::id()));
+            told.with_context(|| format!("cannot write `{}`", path.display()))?;
+            Ok(file)
+        }
+        Err(TryLockError::WouldBlock) => {
+            let mut holder = String::new();
+            let _ = file.read_to_string(&mut holder);
+            Err(Failure::Unsuccessful(format!(
+                "another control plane (process {}) is using `{}`: stop it, or use another directory with `--data`",
+                holder.trim(),
+                path.parent().unwrap_or(path).display()
+            )))
+        }
+        Err(TryLockError::Error(error)) => Err(anyhow::Error::new(error)
+            .context(format!("cannot lock `{}`", path.display()))
+            .into()),
+    }
+}

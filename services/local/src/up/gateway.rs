@@ -1,0 +1,286 @@
+//! A reverse proxy that provides a single address for commands and queries. It forwards each request unchanged to
+//! the service that handles it, and streams the response back, including live feeds. It makes no decisions and does
+//! not authenticate callers. It forwards only paths that belong to the API or the browser console.
+//!
+//! Only the gateway knows the codes in sign-in links. It exchanges a code for a local user's token, which the
+//! projector then checks like any other.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use axum::{
+    Json, Router,
+    body::Body,
+    extract::{Request, State},
+    http::{
+        HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri,
+        header::{
+            CONNECTION, CONTENT_LENGTH, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, TE, TRAILER,
+            TRANSFER_ENCODING, UPGRADE,
+        },
+        uri::{Authority, PathAndQuery, Scheme},
+    },
+    response::{IntoResponse as _, Response},
+    routing::get,
+};
+use client::{
+    api::{self, Bare},
+    failure::Failure,
+    secrets::random_text,
+};
+use contracts::{
+    problem::{Code, Problem},
+    registry::{Kind, routing},
+    size::REQUEST_BYTES_MAX,
+};
+use edge::{
+    http::{
+        Refused, fallback,
+        refusal::Refusing,
+        server::{self, Bounds},
+        tls::Tls,
+    },
+    session::codes::Codes,
+};
+use futures::{TryStreamExt as _, future};
+use hyper_util::{
+    client::legacy::{Client, connect::HttpConnector},
+    rt::TokioExecutor,
+};
+use mcp::http::Door;
+use serde_json::{Map, Value, json};
+use tokio::{net::TcpListener, time::timeout};
+use tokio_util::sync::CancellationToken;
+
+/// The maximum number of concurrent connections. Each needs a second, upstream connection, and the usual limit is
+/// 1,024 open files per process.
+const CONNECTIONS_MAX: usize = 440;
+
+/// The timeout for the start of a response. The slowest command reports that it is pending after 10 s.
+const ANSWER_WITHIN: Duration = Duration::from_mins(1);
+
+/// The timeout for each service's readiness check.
+const READY_WITHIN: Duration = Duration::from_secs(5);
+
+/// The header that tells a service whether the browser's connection is encrypted.
+static PROTOCOL: HeaderName = HeaderName::from_static("x-forwarded-proto");
+
+/// Hop-by-hop headers, which describe a single connection and are not forwarded.
+static HOP_BY_HOP: [HeaderName; 8] = [
+    CONNECTION,
+    HeaderName::from_static("keep-alive"),
+    PROXY_AUTHENTICATE,
+    PROXY_AUTHORIZATION,
+    TE,
+    TRAILER,
+    TRANSFER_ENCODING,
+    UPGRADE,
+];
+
+/// The addresses of the services behind the gateway.
+#[derive(Debug, Clone, Copy)]
+pub struct Behind {
+    pub intake: SocketAddr,
+    pub projector: SocketAddr,
+}
+
+#[derive(Clone)]
+struct Gateway {
+    behind: Behind,
+    codes: Codes,
+    is_encrypted: bool,
+    client: Client<HttpConnector, Body>,
+}
+
+impl Behind {
+    /// Creates the MCP endpoint, which calls the services like any other client. `url` is the gateway's URL.
+    pub fn door(&self, url: &str) -> Result<Door, Failure> {
+        let [commands, queries] = [self.intake, self.projector].map(|it| format!("http://{it}"));
+        let bare = Bare::new(api::client()?, commands, queries);
+        Door::new(bare, url, Vec::new())
+    }
+}
+
+/// Creates a one-time link that signs a browser in as the token's owner. `url` is the URL of the gateway, which
+/// must share the same `codes`. The code is in the URL fragment, so browsers do not send it with the page request
+/// and it never appears in logs.
+pub fn sign_in_link(codes: &Codes, url: &str, token: &str) -> String {
+    let code = random_text();
+    codes.add(&code, token);
+    format!("{url}/sign-in#code={code}")
+}
+
+/// Serves until `stop` is cancelled, and then waits for open requests to drain.
+pub async fn serve(
+    codes: Codes,
+    listener: TcpListener,
+    tls: Option<Arc<Tls>>,
+    behind: Behind,
+    agents: Door,
+    stop: CancellationToken,
+) {
+    let mut connector = HttpConnector::new();
+    connector.set_nodelay(true);
+    // Do not reuse connections. A service closes a connection after rejecting a request without reading all of it.
+    // The next request on that connection would fail, and its sender would not know whether it took effect.
+    let client = Client::builder(TokioExecutor::new())
+        .pool_max_idle_per_host(0)
+        .build(connector);
+    let gateway = Gateway {
+        behind,
+        codes,
+        is_encrypted: tls.is_some(),
+        client,
+    };
+    let routes = Router::new()
+        .route(
+            "/healthz",
+            get(|| async { Json(json!({ "status": "alive" })) }),
+        )
+        .route("/readyz", get(ready))
+        .fallback(forward)
+        .with_state(gateway)
+        .merge(agents.routes(stop.clone()));
+    let bounds = Bounds {
+        connections_max: CONNECTIONS_MAX,
+        ..Bounds::default()
+    };
+    server::serve(listener, tls, routes, stop, bounds).await;
+}
+
+async fn forward(State(gateway): State<Gateway>, request: Request) -> Response {
+    let refusing = Refusing::of(&request);
+    let path = request.uri().path();
+    if path == routing::SESSION && request.method() == Method::POST {
+        return match gateway.sign_in(request).await {
+            Ok(response) => response,
+            Err(refused) => refusing.told(refused.into_response()),
+        };
+    }
+    let address = match routing::served_by(request.method().as_str(), path) {
+        Some(Kind::Command) => gateway.behind.intake,
+        Some(Kind::Query) => gateway.behind.projector,
+        None if routing::is_of_console(path) => gateway.behind.projector,
+        None => {
+            let (method, uri) = (request.method().clone(), request.uri().clone());
+            return refusing.told(fallback(method, uri).await.into_response());
+        }
+    };
+    if let Some(length) = oversized(&request) {
+        return refusing.told(Refused::from(discard(request, length).await).into_response());
+    }
+    match gateway.pass(request, address).await {
+        Ok(response) => response,
+        Err(problem) => refusing.told(Refused::from(problem).into_response()),
+    }
+}
+
+/// Returns the declared body length if it exceeds the services' limit.
+fn oversized(request: &Request) -> Option<usize> {
+    let length = request.headers().get(CONTENT_LENGTH)?.to_str().ok()?;
+    let length = length.parse().ok()?;
+    (length > REQUEST_BYTES_MAX).then_some(length)
+}
+
+/// Drains and rejects an oversized request. A service would close the connection while the body is still being
+/// sent, so the client would see a broken connection instead of the reason.
+async fn discard(request: Request, length: usize) -> Problem {
+    const DISCARD_WITHIN: Duration = Duration::from_secs(5);
+    let chunks = request.into_body().into_data_stream();
+    let _ = timeout(DISCARD_WITHIN, chunks.try_for_each(|_| future::ok(()))).await;
+    let detail = format!(
+        "the body is {length} bytes, but the limit is {REQUEST_BYTES_MAX}; send a link to the data instead"
+    );
+    Problem::new(Code::BodyTooLarge, detail)
+}
+
+impl Gateway {
+    /// Forwards a sign-in to the projector, exchanging a code for its token if there is one. The code is consumed
+    /// only if the projector responds without a server error.
+    async fn sign_in(&self, request: Request) -> Result<Response, Refused> {
+        let (request, code) = self.codes.redeem(request).await?;
+        let answered = self.pass(request, self.behind.projector).await;
+        let has_failed = answered
+            .as_ref()
+            .map_or(true, |response| response.status().is_server_error());
+        if let Some(code) = code.filter(|_| has_failed) {
+            self.codes.put(code);
+        }
+        Ok(answered?)
+    }
+
+    async fn pass(&self, mut request: Request, to: SocketAddr) -> Result<Response, Problem> {
+        let unavailable = |why: &str| {
+            let advice = Code::ServiceUnavailable.advice();
+            Problem::new(Code::ServiceUnavailable, format!("{why}: {advice}"))
+        };
+        *request.uri_mut() = at(to, request.uri().path_and_query())
+            .ok_or_else(|| unavailable("the service's address is invalid"))?;
+        let headers = request.headers_mut();
+        clear(headers);
+        if self.is_encrypted {
+            headers.insert(PROTOCOL.clone(), HeaderValue::from_static("https"));
+        }
+        let answer = timeout(ANSWER_WITHIN, self.client.request(request));
+        let response = answer
+            .await
+            .map_err(|_| unavailable("the service did not respond in time"))?
+            .map_err(|_| unavailable("the service is unreachable or closed the connection"))?;
+        let mut response = response.map(Body::new);
+        clear(response.headers_mut());
+        Ok(response)
+    }
+
+    /// Returns the reason why a service is not ready, or `None` if it is ready.
+    async fn unready(&self, service: SocketAddr) -> Option<Value> {
+        let path = PathAndQuery::from_static("/readyz");
+        let request = Request::get(at(service, Some(&path))?).body(Body::empty());
+        let answered = timeout(READY_WITHIN, self.client.request(request.ok()?)).await;
+        match answered {
+            Ok(Ok(response)) if response.status().is_success() => None,
+            Ok(Ok(_)) => Some("the service reports that it is not ready".into()),
+            Ok(Err(_)) => Some("the service is unreachable".into()),
+            Err(_) => Some("the service is not responding".into()),
+        }
+    }
+}
+
+/// Reports ready only if both services are, because both are needed to serve all requests.
+async fn ready(State(gateway): State<Gateway>) -> (StatusCode, Json<Value>) {
+    let Behind { intake, projector } = gateway.behind;
+    let (intake, projector) = tokio::join!(gateway.unready(intake), gateway.unready(projector));
+    let reasons: Map<String, Value> = [("intake", intake), ("projector", projector)]
+        .into_iter()
+        .filter_map(|(service, reason)| Some((service.to_owned(), reason?)))
+        .collect();
+    if reasons.is_empty() {
+        (StatusCode::OK, Json(json!({ "status": "ready" })))
+    } else {
+        let body = json!({ "status": "not_ready", "reasons": reasons });
+        (StatusCode::SERVICE_UNAVAILABLE, Json(body))
+    }
+}
+
+fn at(address: SocketAddr, path: Option<&PathAndQuery>) -> Option<Uri> {
+    let authority: Authority = address.to_string().parse().ok()?;
+    let path = path.cloned();
+    Uri::builder()
+        .scheme(Scheme::HTTP)
+        .authority(authority)
+        .path_and_query(path.unwrap_or_else(|| PathAndQuery::from_static("/")))
+        .build()
+        .ok()
+}
+
+/// Removes hop-by-hop headers, including those listed in `Connection`.
+fn clear(headers: &mut HeaderMap) {
+    let named: Vec<HeaderName> = headers
+        .get_all(CONNECTION)
+        .iter()
+        .filter_map(|value| HeaderValue::to_str(value).ok())
+        .flat_map(|value| value.split(','))
+        .filter_map(|name| name.trim().parse().ok())
+        .collect();
+    for name in named.iter().chain(&HOP_BY_HOP) {
+        headers.remove(name);
+    }
+}

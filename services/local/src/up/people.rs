@@ -1,0 +1,87 @@
+//! The three principals that a new control plane creates on its first start. The services see only the hashes of
+//! their tokens.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+};
+
+use anyhow::Context as _;
+use client::{
+    context::Identity,
+    failure::Failure,
+    secrets::{random_text, write_private},
+};
+use contracts::{facts::ActorType, ids::WorkspaceId, registry::Role};
+use edge::principals::{Credential, Document, token_hash};
+
+use super::directory::Directory;
+
+/// The roles of the three principals. Each principal is named after its role.
+const PEOPLE: [Role; 3] = [Role::Submitter, Role::Approver, Role::Admin];
+
+/// Returns the identities by name, creating any that are missing. Preserves existing tokens and manually added
+/// principals.
+pub fn settle(
+    directory: &Directory,
+    workspace: &WorkspaceId,
+) -> Result<BTreeMap<String, Identity>, Failure> {
+    let file = directory.credentials();
+    let mut identities: BTreeMap<String, Identity> = match fs::read(&file) {
+        Ok(bytes) => serde_json::from_slice(&bytes)
+            .with_context(|| format!("cannot parse `{}`", file.display()))?,
+        Err(_) => BTreeMap::new(),
+    };
+    let known = identities.len();
+    for role in PEOPLE {
+        if !identities.contains_key(role.as_str()) {
+            let identity = Identity {
+                id: role.as_str().parse().map_err(anyhow::Error::new)?,
+                token: random_text(),
+                broker: None,
+            };
+            identities.insert(role.to_string(), identity);
+        }
+    }
+    if identities.len() > known {
+        let bytes = serde_json::to_vec_pretty(&identities).map_err(anyhow::Error::new)?;
+        write_private(&file, &bytes)
+            .with_context(|| format!("cannot write `{}`", file.display()))?;
+    }
+    if identities.len() > known || !directory.principals().exists() {
+        write_principals(directory, workspace, &identities)?;
+    }
+    Ok(identities)
+}
+
+/// Writes the principals file that intake and the projector read.
+fn write_principals(
+    directory: &Directory,
+    workspace: &WorkspaceId,
+    identities: &BTreeMap<String, Identity>,
+) -> Result<(), Failure> {
+    let credential = |role: Role| {
+        let identity = identities.get(role.as_str())?;
+        Some(Credential {
+            id: identity.id.clone(),
+            kind: ActorType::User,
+            workspace: workspace.clone(),
+            roles: [role].into(),
+            grants: BTreeSet::new(),
+            token_hash: token_hash(&identity.token),
+            not_after: None,
+        })
+    };
+    let mut document =
+        Document::read_as_written(&directory.principals()).map_err(anyhow::Error::new)?;
+    let is_ours = |held: &Credential| {
+        held.workspace == *workspace && PEOPLE.iter().any(|role| role.as_str() == held.id.as_str())
+    };
+    document.principals.retain(|held| !is_ours(held));
+    document
+        .principals
+        .extend(PEOPLE.into_iter().filter_map(credential));
+    let bytes = serde_json::to_vec_pretty(&document).map_err(anyhow::Error::new)?;
+    write_private(&directory.principals(), &bytes).context("cannot write the principals file")?;
+    Ok(())
+}

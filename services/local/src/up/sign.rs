@@ -1,0 +1,97 @@
+//! Readiness checks for child processes.
+
+use std::{
+    fs::{self, File},
+    io::{self, Read as _, Seek as _, SeekFrom},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use client::failure::Failure;
+use serde::Deserialize;
+use tokio::{io::AsyncReadExt as _, net::TcpStream, time::timeout};
+
+/// The timeout for the broker's greeting. A listening broker greets immediately, and a timed-out check is retried.
+const GREETING_WITHIN: Duration = Duration::from_secs(1);
+
+/// The log lines that announce a cluster's leader, as logged by the leader and by a follower.
+const LEADERS: [&str; 2] = [
+    "Self is new JetStream cluster metadata leader",
+    "JetStream cluster new metadata leader",
+];
+
+pub enum Sign {
+    /// The service responds successfully to `/readyz` at the address that it wrote to this file.
+    Service {
+        http: reqwest::Client,
+        address: PathBuf,
+    },
+    /// The broker greets new connections at the address that it wrote to this directory.
+    Broker { run: PathBuf },
+    /// Like [`Sign::Broker`], and the broker has also logged its cluster's leader.
+    Clustered { run: PathBuf },
+    /// The child has logged this text.
+    Logged(&'static str),
+}
+
+impl Sign {
+    /// Returns true if the child is ready. Only log output after the first `log_from` bytes is considered.
+    pub async fn shows(&self, log: &Path, log_from: u64) -> bool {
+        match self {
+            Self::Service { http, address } => {
+                let Ok(address) = fs::read_to_string(address) else {
+                    return false;
+                };
+                let answer = http.get(format!("http://{address}/readyz")).send().await;
+                answer.is_ok_and(|answer| answer.status().is_success())
+            }
+            Self::Broker { run } => greets(run).await,
+            Self::Clustered { run } => {
+                let leads = |log: String| LEADERS.iter().any(|text| log.contains(text));
+                greets(run).await && log_since(log, log_from).is_ok_and(leads)
+            }
+            Self::Logged(text) => log_since(log, log_from).is_ok_and(|log| log.contains(text)),
+        }
+    }
+}
+
+/// Reads a log file, starting at byte offset `from`.
+pub fn log_since(log: &Path, from: u64) -> io::Result<String> {
+    let mut file = File::open(log)?;
+    file.seek(SeekFrom::Start(from))?;
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+async fn greets(run: &Path) -> bool {
+    let Some(url) = address(run) else {
+        return false;
+    };
+    let greeting = async {
+        let mut stream = TcpStream::connect(url.trim_start_matches("nats://")).await?;
+        stream.read_u8().await
+    };
+    matches!(timeout(GREETING_WITHIN, greeting).await, Ok(Ok(_)))
+}
+
+/// Returns the address of a broker that is ready.
+pub fn own_address(run: &Path) -> Result<String, Failure> {
+    let unnamed =
+        || Failure::Unsuccessful(format!("no broker address found in `{}`", run.display()));
+    address(run).ok_or_else(unnamed)
+}
+
+/// Reads the address that the server writes once it is listening. The file name contains the server's process ID,
+/// so the file is found by its extension.
+pub fn address(run: &Path) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Ports {
+        nats: Vec<String>,
+    }
+    let entries = fs::read_dir(run).ok()?;
+    let files = entries.flatten().map(|entry| entry.path());
+    let mut ports = files.filter(|path| path.extension().is_some_and(|name| name == "ports"));
+    let read: Ports = serde_json::from_slice(&fs::read(ports.next()?).ok()?).ok()?;
+    read.nats.into_iter().next()
+}

@@ -1,0 +1,535 @@
+//! Runs a tool call: submits an intent, waits for its outcome, and records that the caller received it.
+//!
+//! A client may time out, lose a response or repeat a call. An identical call therefore joins the earlier execution
+//! until its result is collected. After that, it counts as a new call.
+
+use std::{pin::pin, sync::Arc, time::Duration};
+
+use bridge::mcp::JUST_READY;
+use client::{
+    api::Api,
+    failure::Failure,
+    feed::{Feed, Item},
+};
+use contracts::{
+    canonical::Digest,
+    event::EventName,
+    events::intake::CallerState,
+    ids::ExecutionId,
+    manifest::Effect,
+    operations::{
+        action::ActionSummary,
+        execution::{GetInput, GetOutput, StepStatus},
+        explanation::{Explained, Standing},
+        intent::{Join, SubmitOutput},
+    },
+    plan::Mode,
+    position::Positions,
+    progress::StepProgress,
+    registry::OperationName,
+};
+use domain::execution::intake::{Door, keyed_id};
+use futures::{Stream, StreamExt as _, stream};
+use rmcp::{
+    ErrorData, RoleServer,
+    model::{ProgressNotificationParam, ProtocolVersion},
+    service::RequestContext,
+};
+use serde_json::{Map, Value, json};
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    catalogue::protocol_error,
+    requests::{self, Requests, SessionKey},
+    result::{self, Replay, STEP},
+    staleness,
+};
+
+/// How long a call waits for an approver, a hold or a worker. Some clients time out after five seconds.
+pub const WAIT_S_DEFAULT: u64 = 3;
+pub const WAIT_S_MAX: u64 = 3600;
+
+/// How long a call waits for the services, or for a running plan. Most clients time out after a minute.
+const WORK_WAIT: Duration = Duration::from_secs(45);
+
+/// The delay before retrying a feed that could not be opened.
+const FEED_RETRY: Duration = Duration::from_millis(250);
+
+/// The argument that carries a caller-supplied idempotency key. It is accepted but not listed, because strict
+/// function calling would force a model to invent a value.
+pub const CALL_ID: &str = "_callId";
+
+/// The text prefix of an intent that calls a single action.
+const TEXT_PREFIX: &str = "An agent calls `";
+
+/// An MCP request and its caller.
+pub struct Request {
+    pub api: Api,
+    pub context: RequestContext<RoleServer>,
+    /// `None` if the transport cannot match a cancellation to its request.
+    pub session: Option<SessionKey>,
+    pub requests: Arc<Requests>,
+    /// Set only over HTTP. Cancelled when the server shuts down.
+    pub server_stop: Option<CancellationToken>,
+    pub console_url: String,
+    pub received: Instant,
+    pub wait: Duration,
+}
+
+/// An intent to submit.
+pub struct Intent {
+    pub text: String,
+    pub draft: Value,
+    pub mode: Option<Mode>,
+    pub repetition: Repetition,
+    pub patience: Patience,
+}
+
+/// How a repeated, identical request is treated.
+pub enum Repetition {
+    /// As a new request.
+    New,
+    Joins(Join),
+    /// As the same request, permanently, identified by this idempotency key.
+    Keyed(String),
+}
+
+/// How long a request waits while the execution is running.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Patience {
+    /// As long as the tool runs, like a direct call.
+    Tool,
+    /// Up to [`WORK_WAIT`].
+    Plan,
+    /// No longer than it would wait for an approval.
+    Brief,
+}
+
+pub enum Outcome {
+    /// The control plane rejected the intent for this reason.
+    Rejected(String),
+    /// The execution, finished or not.
+    Execution {
+        output: Box<GetOutput>,
+        replay: Replay,
+    },
+}
+
+impl Request {
+    /// Calls an action. The arguments are always treated as literal data, regardless of their field names.
+    pub async fn call_action(
+        &self,
+        action: &ActionSummary,
+        mut arguments: Map<String, Value>,
+    ) -> Result<Outcome, ErrorData> {
+        let is_own = action.input.pointer("/properties/_callId").is_some();
+        let call_id = (!is_own).then(|| take_call_id(&mut arguments)).flatten();
+        let mut inputs = Value::Object(arguments);
+        if has_plan_syntax(&inputs) {
+            inputs = json!({ "$literal": inputs });
+        }
+        // The draft omits the version, so that a call stays identical across skill upgrades.
+        let mut draft = json!({ "steps": [{ "id": STEP, "uses": action.uses, "with": inputs }] });
+        let repetition = match call_id {
+            _ if action.effect == Effect::Read => Repetition::Joins(Join::IfApprovalRequired),
+            Some(id) => {
+                if let Some(pinned) = self.pinned_draft(action, &draft, &id).await? {
+                    draft = pinned;
+                }
+                Repetition::Keyed(call_key(&draft, &id)?)
+            }
+            None => Repetition::Joins(Join::Always),
+        };
+        self.submit(Intent {
+            text: text_of(action),
+            draft,
+            mode: None,
+            repetition,
+            patience: Patience::Tool,
+        })
+        .await
+    }
+
+    /// Returns the draft pinned to the action's version, if an execution with this key is stored in that form.
+    /// Earlier releases stored drafts that way.
+    async fn pinned_draft(
+        &self,
+        action: &ActionSummary,
+        draft: &Value,
+        call_id: &Value,
+    ) -> Result<Option<Value>, ErrorData> {
+        let mut pinned = draft.clone();
+        if let Some(uses) = pinned.pointer_mut("/steps/0/uses") {
+            *uses = json!(format!(
+                "{}@{}/{}",
+                action.skill_key, action.version, action.action
+            ));
+        }
+        let (api, key) = (&self.api, call_key(&pinned, call_id)?);
+        let input = GetInput {
+            execution_id: keyed_id(&api.workspace, Door::Http, api.principal.as_str(), &key),
+            include_payloads: None,
+            at_least: None,
+        };
+        match api
+            .ask::<GetOutput>(OperationName::ExecutionGet, &input)
+            .await
+        {
+            Ok(_) => Ok(Some(pinned)),
+            Err(Failure::Refused(refusal)) if refusal.status == 404 => Ok(None),
+            Err(failure) => Err(protocol_error(&failure)),
+        }
+    }
+
+    /// Submits an intent and waits for its outcome.
+    pub async fn submit(&self, intent: Intent) -> Result<Outcome, ErrorData> {
+        let (join, key) = match &intent.repetition {
+            Repetition::New => (None, None),
+            Repetition::Joins(join) => (Some(*join), None),
+            Repetition::Keyed(key) => (None, Some(key.as_str())),
+        };
+        let mut body = json!({
+            "workspaceId": self.api.workspace, "text": intent.text, "channelKey": contracts::operations::intent::MCP_CHANNEL,
+            "mode": intent.mode, "join": join,
+        });
+        if let Value::Object(fields) = &mut body {
+            fields.retain(|_, value| !value.is_null());
+            fields.insert("draft".to_owned(), intent.draft);
+        }
+        let submitted = self.api.ask_once(OperationName::IntentSubmit, &body, key);
+        let submitted: SubmitOutput = match submitted.await {
+            Ok(submitted) => submitted,
+            Err(Failure::Refused(refusal)) => return Ok(Outcome::Rejected(refusal.explained())),
+            Err(failure) => return Err(protocol_error(&failure)),
+        };
+        drop(body);
+        let is_joined = submitted.joined == Some(true);
+        let id = submitted.execution_id;
+        let output = self.wait_for(id, intent.patience, !is_joined).await?;
+        let is_repeated = is_joined || (key.is_some() && output.execution.collected_at.is_some());
+        let may_be_stale = is_joined && join == Some(Join::Always);
+        let replay = if may_be_stale && staleness::is_stale(&self.api, &output.execution).await {
+            Replay::Stale
+        } else if is_repeated {
+            Replay::Yes
+        } else {
+            Replay::No
+        };
+        // Record the collection only if a later request could join this execution.
+        let is_joinable = match intent.repetition {
+            Repetition::New => false,
+            Repetition::Joins(Join::IfApprovalRequired) => {
+                output.execution.requires_approval == Some(true)
+            }
+            Repetition::Joins(Join::Always) | Repetition::Keyed(_) => true,
+        };
+        if is_joinable {
+            self.collect(&output).await;
+        }
+        Ok(Outcome::Execution {
+            output: Box::new(output),
+            replay,
+        })
+    }
+
+    /// Waits until the execution finishes or the wait times out. Fails if the caller cancels or disconnects first.
+    pub async fn wait_for(
+        &self,
+        id: ExecutionId,
+        patience: Patience,
+        is_started: bool,
+    ) -> Result<GetOutput, ErrorData> {
+        if let Some(session) = &self.session {
+            let request = (session, &self.context.id);
+            self.requests.add(&self.api, request, id, is_started).await;
+        }
+        let followed = async {
+            let stop = self.server_stop.clone().unwrap_or_default();
+            let followed =
+                stop.run_until_cancelled(Box::pin(self.follow(id, patience, is_started)));
+            followed.await.unwrap_or_else(|| {
+                let message = format!(
+                    "the server is shutting down, and execution {id} may still be running. Call \
+                     `wait_for_result` with this id later."
+                );
+                Err(ErrorData::internal_error(message, None))
+            })
+        };
+        let Some(output) = self.context.ct.run_until_cancelled(followed).await else {
+            self.abandon(id, is_started).await;
+            return Err(ErrorData::internal_error("the request was cancelled", None));
+        };
+        let output = output?;
+        let record = &output.execution;
+        if record.status.is_terminal() {
+            self.requests.finish(id);
+        } else if record.caller_disconnected_at.is_some()
+            && self.is_requester(&output)
+            && !self.is_abandoned()
+        {
+            requests::report(&self.api, id, CallerState::Waiting).await;
+        }
+        Ok(output)
+    }
+
+    /// Records that the caller received this result. An unknown outcome is never marked as collected, so that an
+    /// identical call cannot accidentally repeat the effect.
+    pub async fn collect(&self, output: &GetOutput) {
+        let record = &output.execution;
+        if record.status.is_terminal()
+            && record.collected_at.is_none()
+            && !result::is_unknown(output)
+            && self.is_requester(output)
+            && !self.is_abandoned()
+        {
+            requests::report(&self.api, record.execution_id, CallerState::Collected).await;
+        }
+    }
+
+    pub async fn get(
+        &self,
+        execution_id: ExecutionId,
+        at_least: Option<Positions>,
+    ) -> Result<GetOutput, ErrorData> {
+        self.query(execution_id, at_least, true).await
+    }
+
+    async fn query(
+        &self,
+        execution_id: ExecutionId,
+        at_least: Option<Positions>,
+        with_payloads: bool,
+    ) -> Result<GetOutput, ErrorData> {
+        let input = GetInput {
+            execution_id,
+            include_payloads: Some(with_payloads),
+            at_least,
+        };
+        let output = self.api.ask(OperationName::ExecutionGet, &input).await;
+        output.map_err(|failure| match &failure {
+            Failure::Refused(refusal) if matches!(refusal.status, 403 | 404) => {
+                ErrorData::invalid_params(failure.to_string(), None)
+            }
+            Failure::Refused(_)
+            | Failure::Unreachable { .. }
+            | Failure::Unsuccessful(_)
+            | Failure::Usage(_)
+            | Failure::Undecided(_)
+            | Failure::Interrupted
+            | Failure::Other(_) => {
+                let message = format!(
+                    "cannot read execution {execution_id}, which may still be running: {failure}. Call \
+                     `wait_for_result` with this id later."
+                );
+                ErrorData::internal_error(message, None)
+            }
+        })
+    }
+
+    pub fn supports_tasks(&self) -> bool {
+        let client = self.context.client_capabilities();
+        client.is_some_and(|client| client.supports_tasks())
+    }
+
+    /// Returns true if the client will not read the response. Over HTTP, a client may cancel a request but leave
+    /// its connection open.
+    fn is_abandoned(&self) -> bool {
+        let is_cancelled = |session| self.requests.is_cancelled(session, &self.context.id);
+        self.context.ct.is_cancelled() || self.session.as_ref().is_some_and(is_cancelled)
+    }
+
+    pub fn is_requester(&self, output: &GetOutput) -> bool {
+        let actor = output.execution.actor.as_ref();
+        actor.is_some_and(|actor| *actor.person() == self.api.principal)
+    }
+
+    async fn follow(
+        &self,
+        id: ExecutionId,
+        patience: Patience,
+        is_started: bool,
+    ) -> Result<GetOutput, ErrorData> {
+        let wait_until = self.received + self.wait;
+        let work_until = wait_until.max(self.received + WORK_WAIT);
+        let mut check_at = wait_until;
+        let mut items = pin!(items(&self.api, id));
+        let (mut position, mut events) = (None, 0_u32);
+        let mut reported = f64::NEG_INFINITY;
+        loop {
+            let item = tokio::select! {
+                item = items.next() => item,
+                () = sleep_until(check_at) => None,
+            };
+            let is_end = matches!(&item, Some((Item::Event(event), _)) if event.is_end());
+            match item {
+                Some((Item::Progress(progress), _)) => {
+                    // A retried step restarts its progress, but the reported value must only increase.
+                    let done = progress.progress.as_f64().unwrap_or_default();
+                    if patience != Patience::Plan && done > reported {
+                        reported = done;
+                        self.forward(done, progress).await;
+                    }
+                    continue;
+                }
+                Some((Item::Event(event), reached)) => {
+                    position = reached;
+                    if patience == Patience::Plan {
+                        events += 1;
+                        let name = event.name().to_owned();
+                        self.notify(f64::from(events), None, Some(name)).await;
+                    }
+                    let is_task = is_started
+                        && event.known() == Some(EventName::StepBlocked)
+                        && self.supports_tasks();
+                    if is_task {
+                        return self.get(id, position).await;
+                    }
+                    if !is_end && Instant::now() < wait_until {
+                        continue;
+                    }
+                }
+                None => {}
+            }
+            // Payloads can be megabytes in size, and only the final result needs them.
+            let output = self.query(id, position.clone(), is_end).await?;
+            let now = Instant::now();
+            check_at = match activity(&output) {
+                Activity::Ended if is_end => return Ok(output),
+                Activity::Ended => return self.get(id, position).await,
+                _ if now < wait_until => wait_until,
+                Activity::ToolRuns if patience == Patience::Tool => now + WORK_WAIT,
+                Activity::ToolRuns | Activity::ServicesWork
+                    if patience != Patience::Brief && now < work_until =>
+                {
+                    work_until
+                }
+                Activity::ToolRuns | Activity::ServicesWork | Activity::Delayed => {
+                    return Ok(output);
+                }
+            };
+        }
+    }
+
+    /// Handles a request whose caller cancelled it or disconnected.
+    async fn abandon(&self, id: ExecutionId, is_started: bool) {
+        // Over stdio, the handlers for cancellation and session close report this instead.
+        let Some(stop) = &self.server_stop else {
+            return;
+        };
+        // From this protocol version on, a client cancels a request by closing its stream.
+        let version = self.context.protocol_version();
+        let is_cancel =
+            version.is_some_and(|it| it.as_str() >= ProtocolVersion::V_2026_07_28.as_str());
+        if is_cancel && is_started && !stop.is_cancelled() {
+            let reason = "the MCP client cancelled the call by closing its stream".to_owned();
+            requests::log_failure(requests::cancel(&self.api, id, reason).await);
+        } else {
+            requests::report(&self.api, id, CallerState::Disconnected).await;
+        }
+    }
+
+    async fn forward(&self, done: f64, progress: StepProgress) {
+        let total = progress.total.and_then(|total| total.as_f64());
+        self.notify(done, total, progress.message).await;
+    }
+
+    async fn notify(&self, done: f64, total: Option<f64>, message: Option<String>) {
+        if let Some(token) = self.context.meta.get_progress_token() {
+            let mut progress = ProgressNotificationParam::new(token, done);
+            (progress.total, progress.message) = (total, message);
+            // The response is sent whether or not the client accepts progress.
+            let _ = self.context.peer.notify_progress(progress).await;
+        }
+    }
+}
+
+/// Returns the intent text for a call to this action.
+fn text_of(action: &ActionSummary) -> String {
+    format!("{TEXT_PREFIX}{}`.", action.uses)
+}
+
+/// Extracts the action, such as `shop/refund`, from the text of a single-action intent.
+pub fn action_in(text: &str) -> Option<&str> {
+    text.strip_prefix(TEXT_PREFIX)?.strip_suffix("`.")
+}
+
+/// Returns the idempotency key of a request with a [`CALL_ID`]. The control plane scopes keys per caller.
+pub fn key(prefix: &str, request: &Value) -> Result<String, ErrorData> {
+    let digest = Digest::of_json(request);
+    let invalid = |error| ErrorData::invalid_params(format!("invalid arguments: {error}"), None);
+    Ok(format!("{prefix}-{}", digest.map_err(invalid)?))
+}
+
+fn call_key(draft: &Value, call_id: &Value) -> Result<String, ErrorData> {
+    key("mcp", &json!({ "draft": draft, "callId": call_id }))
+}
+
+/// Removes and returns the [`CALL_ID`]. Ignores `null` and the empty string, which models send for fields that they
+/// do not need.
+pub fn take_call_id(arguments: &mut Map<String, Value>) -> Option<Value> {
+    let id = arguments.shift_remove(CALL_ID)?;
+    (!id.is_null() && id != "").then_some(id)
+}
+
+/// Returns true if any field would be interpreted as plan syntax.
+fn has_plan_syntax(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.iter().any(has_plan_syntax),
+        Value::Object(fields) => fields
+            .iter()
+            .any(|(name, value)| name.starts_with('$') || has_plan_syntax(value)),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
+    }
+}
+
+/// Streams the messages of an execution's feed, each with its log position. Retries if the feed cannot be opened,
+/// for example because the caller has too many open feeds.
+fn items(api: &Api, id: ExecutionId) -> impl Stream<Item = (Item, Option<Positions>)> {
+    stream::unfold(Feed::with_progress(api, id), move |mut feed| async move {
+        loop {
+            if let Ok(Some(item)) = feed.next_item().await {
+                let position = feed.position();
+                return Some(((item, position), feed));
+            }
+            sleep(FEED_RETRY).await;
+            feed = Feed::with_progress(api, id);
+        }
+    })
+}
+
+/// The execution's current activity, which determines how long a request waits.
+enum Activity {
+    Ended,
+    ToolRuns,
+    ServicesWork,
+    /// Waiting for approvers, a hold, a worker, its tool or an external message.
+    Delayed,
+}
+
+fn activity(output: &GetOutput) -> Activity {
+    let record = &output.execution;
+    if record.status.is_terminal() {
+        return Activity::Ended;
+    }
+    let is_delay = |kind| {
+        use Standing::{Approval, Completion, Draft, Held, Paused, Start, Worker};
+        [Paused, Held, Approval, Draft, Start, Worker, Completion].contains(&kind)
+    };
+    let mut steps = record.steps.iter().flatten();
+    let is_delayed = |reason: &Explained| {
+        let mut own = steps
+            .clone()
+            .filter(|it| Some(&it.id) == reason.step_id.as_ref());
+        let is_about_to_run = reason.kind == Standing::Worker
+            && own.any(|step| step.error_code.as_deref() == Some(JUST_READY));
+        is_delay(reason.kind) && !is_about_to_run
+    };
+    if result::reasons(output).any(is_delayed) {
+        Activity::Delayed
+    } else if steps.any(|step| step.status == StepStatus::Started) {
+        Activity::ToolRuns
+    } else {
+        Activity::ServicesWork
+    }
+}

@@ -1,0 +1,142 @@
+//! Installed actions and the tool names that agents see.
+
+use std::collections::BTreeMap;
+
+use client::{api::Api, failure::Failure};
+use contracts::{
+    canonical::Digest,
+    ids::SkillKey,
+    operations::action::{ActionSummary, ListInput, ListOutput},
+    registry::OperationName,
+};
+use rmcp::ErrorData;
+
+/// The maximum number of actions per page.
+const PAGE: u32 = 200;
+
+/// The label of actions that were imported from an MCP server.
+const MCP: &str = "mcp";
+
+/// The longest tool name that all clients accept.
+const NAME_BYTES_MAX: usize = 64;
+
+/// The number of digest digits appended to disambiguate names.
+const DIGITS: usize = 8;
+
+/// The separator between the skill and the action in a tool name.
+const BETWEEN: &str = "__";
+
+/// Fetches one page of actions, for one skill or for all skills.
+pub async fn page(
+    api: &Api,
+    skill_key: Option<SkillKey>,
+    cursor: Option<String>,
+) -> Result<ListOutput, ErrorData> {
+    query(api, None, skill_key, cursor).await
+}
+
+async fn query(
+    api: &Api,
+    text: Option<&str>,
+    skill_key: Option<SkillKey>,
+    cursor: Option<String>,
+) -> Result<ListOutput, ErrorData> {
+    let input = ListInput {
+        text: text.map(str::to_owned),
+        skill_key,
+        limit: Some(PAGE),
+        cursor,
+        at_least: None,
+    };
+    let page = api.ask(OperationName::ActionList, &input).await;
+    page.map_err(|failure| protocol_error(&failure))
+}
+
+/// Finds the action with this tool name.
+pub async fn find(api: &Api, name: &str) -> Result<Option<ActionSummary>, ErrorData> {
+    let skill = skill_of(name);
+    let mut cursor = None;
+    loop {
+        let page = page(api, skill.clone(), cursor).await?;
+        let mut items = page.items.into_iter();
+        let found = items.find(|item| name_of(item) == name);
+        if found.is_some() || page.next_cursor.is_none() {
+            return Ok(found);
+        }
+        cursor = page.next_cursor;
+    }
+}
+
+/// The actions and instructions imported from MCP servers.
+#[derive(Default)]
+pub struct Attached {
+    pub actions: Vec<ActionSummary>,
+    /// The servers' instructions, by skill. Servers without instructions are omitted.
+    pub instructions: BTreeMap<SkillKey, String>,
+}
+
+pub async fn attached(api: &Api) -> Result<Attached, ErrorData> {
+    let mut attached = Attached::default();
+    let mut cursor = None;
+    loop {
+        let page = query(api, Some(MCP), None, cursor).await?;
+        let mut descriptions = page.skill_descriptions.unwrap_or_default();
+        for action in page.items.into_iter().filter(|it| it.labels.contains(MCP)) {
+            let instructions = descriptions.remove_entry(&action.skill_key);
+            attached.instructions.extend(instructions);
+            attached.actions.push(action);
+        }
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            return Ok(attached);
+        }
+    }
+}
+
+/// Converts an API failure to an MCP error.
+pub fn protocol_error(failure: &Failure) -> ErrorData {
+    ErrorData::internal_error(failure.to_string(), None)
+}
+
+/// Returns the tool name of an action, such as `support_refunds__refund`.
+pub fn name_of(action: &ActionSummary) -> String {
+    qualified(&action.skill_key, action.action.as_str())
+}
+
+/// Prefixes a name with its skill. Appends digest digits if the result could be ambiguous.
+pub fn qualified(skill_key: &SkillKey, name: &str) -> String {
+    let skill = skill_key.as_str();
+    let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
+    let is_plain = skill
+        .split('.')
+        .all(|part| !part.is_empty() && part.chars().all(plain))
+        && !name.starts_with('_')
+        && name.chars().all(|c| plain(c) || c == '_');
+    let skill = skill.replace('.', "_");
+    let full = format!("{skill}{BETWEEN}{name}");
+    if is_plain && full.len() <= NAME_BYTES_MAX {
+        return full;
+    }
+    let kept = full
+        .chars()
+        .map(|c| if plain(c) || c == '_' { c } else { '_' });
+    let kept: String = kept.take(NAME_BYTES_MAX - DIGITS - 1).collect();
+    let digits: String = Digest::of(format!("{skill_key}/{name}").as_bytes())
+        .to_string()
+        .chars()
+        .take(DIGITS)
+        .collect();
+    format!("{kept}_{digits}")
+}
+
+/// Extracts the skill from a tool name. Returns `None` if the name does not identify the skill.
+pub fn skill_of(name: &str) -> Option<SkillKey> {
+    let (skill, action) = name.split_once(BETWEEN)?;
+    let has_digits = action.rsplit_once('_').is_some_and(|(_, end)| {
+        end.len() == DIGITS && end.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
+    });
+    if has_digits {
+        return None;
+    }
+    skill.replace('_', ".").parse().ok()
+}

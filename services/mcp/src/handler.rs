@@ -1,0 +1,324 @@
+//! Handles MCP requests.
+
+use std::{fmt::Write as _, sync::Arc, time::Duration};
+
+use client::{api::Api, feed::Feed};
+use rmcp::{
+    ErrorData, RoleServer, ServerHandler,
+    model::{
+        CallToolRequestParams, CallToolResponse, CancelTaskParams, CancelledNotificationParam,
+        CustomRequest, CustomResult, DetailedTask, DiscoverResult, ErrorCode,
+        GetPromptRequestParams, GetPromptResponse, GetTaskParams, GetTaskResult, Implementation,
+        InitializeRequestParams, InitializeResult, ListPromptsResult, ListResourceTemplatesResult,
+        ListResourcesResult, ListToolsResult, PaginatedRequestParams, ReadResourceRequestParams,
+        ReadResourceResponse, ServerCapabilities, ServerConfig, SubscriptionFilter, TaskPayload,
+    },
+    service::{NotificationContext, RequestContext, SubscriptionContext},
+};
+use serde_json::Value;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    call::Request,
+    catalogue::{self, protocol_error},
+    plans,
+    requests::{self, Requests, SessionKey},
+    resources,
+    result::{self, Response},
+    tools,
+};
+
+/// The instructions that a model receives before it calls any tool.
+const INSTRUCTIONS: &str = "Policy evaluates every tool call before it has an effect. Most calls run at once, \
+    some wait for a person's approval, and some are denied with the reason. A pending call returns an \
+    execution id and an approval link: get its result with `wait_for_result`, and do not call the tool \
+    again. Use `submit_plan` for several steps that belong together, so that approvers see the whole plan.";
+
+/// The feed of events that change the set of installed actions.
+const SKILL_CHANGES: &str = "/v1/events?type=skill.installed,skill.disabled";
+
+#[derive(Clone)]
+pub struct Agents {
+    pub transport: Transport,
+    /// The base URL of approval links.
+    pub console_url: String,
+    /// How long a call waits for approval.
+    pub wait: Duration,
+    pub requests: Arc<Requests>,
+}
+
+#[derive(Clone)]
+pub enum Transport {
+    /// A single session with a single identity.
+    Stdio(Arc<Api>),
+    /// Each request has an [`HttpCaller`].
+    Http { stop: CancellationToken },
+}
+
+/// The caller of one HTTP request.
+#[derive(Clone)]
+pub struct HttpCaller {
+    pub api: Api,
+    pub session: Option<SessionKey>,
+    pub wait: Option<Duration>,
+}
+
+impl Agents {
+    fn request(&self, context: RequestContext<RoleServer>) -> Result<Request, ErrorData> {
+        let (api, session, wait, server_stop) = match &self.transport {
+            Transport::Stdio(api) => (Api::clone(api), Some(SessionKey::new(api, "")), None, None),
+            Transport::Http { stop } => {
+                let parts = context.extensions.get::<axum::http::request::Parts>();
+                let caller = parts.and_then(|parts| parts.extensions.get::<HttpCaller>());
+                let unknown =
+                    || ErrorData::invalid_request("the caller is not authenticated", None);
+                let HttpCaller { api, session, wait } = caller.cloned().ok_or_else(unknown)?;
+                (api, session, wait, Some(stop.clone()))
+            }
+        };
+        Ok(Request {
+            api,
+            context,
+            session,
+            requests: Arc::clone(&self.requests),
+            server_stop,
+            console_url: self.console_url.clone(),
+            received: Instant::now(),
+            wait: wait.unwrap_or(self.wait),
+        })
+    }
+
+    /// Returns this server's instructions, followed by those of the attached servers. A client that connects while
+    /// the control plane is unavailable gets only the former.
+    async fn instructions(&self, context: RequestContext<RoleServer>) -> Result<String, ErrorData> {
+        let attached = catalogue::attached(&self.request(context)?.api).await;
+        let mut all = INSTRUCTIONS.to_owned();
+        for (skill, instructions) in attached.unwrap_or_default().instructions {
+            let prefix = catalogue::qualified(&skill, "x");
+            let prefix = prefix.split_inclusive("__").next().unwrap_or_default();
+            let _ = write!(
+                all,
+                "\n\nInstructions for the tools whose names begin with `{prefix}`:\n\n{instructions}"
+            );
+        }
+        Ok(all)
+    }
+}
+
+fn capabilities(announces_changes: bool) -> ServerCapabilities {
+    let builder = ServerCapabilities::builder().enable_tools();
+    let builder = builder.enable_prompts().enable_resources().enable_tasks();
+    if announces_changes {
+        let builder = builder.enable_tool_list_changed();
+        let builder = builder.enable_prompts_list_changed();
+        builder.enable_resources_list_changed().build()
+    } else {
+        builder.build()
+    }
+}
+
+impl ServerHandler for Agents {
+    fn get_info(&self) -> ServerConfig {
+        let name = Implementation::new("control-plane", env!("CARGO_PKG_VERSION"));
+        ServerConfig::new(capabilities(true)).with_server_info(name)
+    }
+
+    async fn initialize(
+        &self,
+        params: InitializeRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<InitializeResult, ErrorData> {
+        context.peer.set_peer_info(params.clone());
+        let mut info = self.negotiate_initialize(&params)?;
+        // Over HTTP, only `subscriptions/listen` has a stream for notifications.
+        info.capabilities = capabilities(matches!(self.transport, Transport::Stdio(_)));
+        Ok(info.with_instructions(self.instructions(context).await?))
+    }
+
+    async fn discover(
+        &self,
+        context: RequestContext<RoleServer>,
+    ) -> Result<DiscoverResult, ErrorData> {
+        let instructions = self.instructions(context).await?;
+        let info = self.get_info().with_instructions(instructions);
+        let versions = self.supported_protocol_versions().into_owned();
+        Ok(DiscoverResult::from_server_info(versions, info))
+    }
+
+    async fn on_initialized(&self, context: NotificationContext<RoleServer>) {
+        let Transport::Stdio(api) = self.transport.clone() else {
+            return;
+        };
+        tokio::spawn(async move {
+            let mut changes = Feed::endless(&api, SKILL_CHANGES.to_owned(), false);
+            while let Ok(Some(_)) = changes.next().await {
+                // Sending fails only after the client disconnects, which also ends the process.
+                let _ = context.peer.notify_tool_list_changed().await;
+                let _ = context.peer.notify_prompt_list_changed().await;
+                let _ = context.peer.notify_resource_list_changed().await;
+            }
+        });
+    }
+
+    fn accepted_subscription_filter(&self, _: &SubscriptionFilter) -> Option<SubscriptionFilter> {
+        let filter = SubscriptionFilter::builder().tools_list_changed();
+        Some(
+            filter
+                .prompts_list_changed()
+                .resources_list_changed()
+                .build(),
+        )
+    }
+
+    async fn listen(&self, context: SubscriptionContext) -> Result<(), ErrorData> {
+        let api = self.request(context.request_context().clone())?.api;
+        let mut changes = Feed::endless(&api, SKILL_CHANGES.to_owned(), false);
+        loop {
+            tokio::select! {
+                () = context.cancelled() => return Ok(()),
+                change = changes.next() => change.map_err(|failure| protocol_error(&failure))?,
+            };
+            // The sink rejects notifications that the client did not subscribe to.
+            let _ = context.sink().notify_tool_list_changed().await;
+            let _ = context.sink().notify_prompt_list_changed().await;
+            let _ = context.sink().notify_resource_list_changed().await;
+        }
+    }
+
+    async fn on_cancelled(
+        &self,
+        params: CancelledNotificationParam,
+        _: NotificationContext<RoleServer>,
+    ) {
+        if let Transport::Stdio(api) = &self.transport {
+            let session = SessionKey::new(api, "");
+            self.requests.cancel(api, session, params).await;
+        }
+    }
+
+    async fn on_custom_request(
+        &self,
+        request: CustomRequest,
+        _: RequestContext<RoleServer>,
+    ) -> Result<CustomResult, ErrorData> {
+        let error = request
+            .params
+            .as_ref()
+            .and_then(|it| it.get("error")?.as_str());
+        Err(
+            match error.filter(|_| request.method == super::numbers::UNREADABLE) {
+                Some(error) => ErrorData::parse_error(error.to_owned(), None),
+                None => ErrorData::new(ErrorCode::METHOD_NOT_FOUND, request.method, None),
+            },
+        )
+    }
+
+    async fn list_tools(
+        &self,
+        page: Option<PaginatedRequestParams>,
+        context: RequestContext<RoleServer>,
+    ) -> Result<ListToolsResult, ErrorData> {
+        let request = self.request(context)?;
+        tools::list(&request.api, page.and_then(|page| page.cursor)).await
+    }
+
+    async fn call_tool(
+        &self,
+        params: CallToolRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<CallToolResponse, ErrorData> {
+        let request = self.request(context)?;
+        let (name, arguments) = (params.name, params.arguments.unwrap_or_default());
+        if plans::is_built_in(&name) {
+            return plans::call(request, &name, arguments).await;
+        }
+        let action = catalogue::find(&request.api, &name).await?;
+        let Some((tool, action)) = action.and_then(|it| Some((tools::tool(&it)?, it))) else {
+            let message = format!("unknown tool `{name}`: list the tools again");
+            return Err(ErrorData::invalid_params(message, None));
+        };
+        let outcome = request.call_action(&action, arguments).await?;
+        plans::respond(&request, outcome, tool.output_schema.is_some())
+    }
+
+    async fn list_prompts(
+        &self,
+        _: Option<PaginatedRequestParams>,
+        context: RequestContext<RoleServer>,
+    ) -> Result<ListPromptsResult, ErrorData> {
+        resources::list_prompts(&self.request(context)?.api).await
+    }
+
+    async fn get_prompt(
+        &self,
+        params: GetPromptRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<GetPromptResponse, ErrorData> {
+        let prompt = resources::get_prompt(&self.request(context)?, params).await;
+        prompt.map(Into::into)
+    }
+
+    async fn list_resources(
+        &self,
+        _: Option<PaginatedRequestParams>,
+        context: RequestContext<RoleServer>,
+    ) -> Result<ListResourcesResult, ErrorData> {
+        resources::list(&self.request(context)?).await
+    }
+
+    async fn list_resource_templates(
+        &self,
+        _: Option<PaginatedRequestParams>,
+        context: RequestContext<RoleServer>,
+    ) -> Result<ListResourceTemplatesResult, ErrorData> {
+        resources::list_templates(&self.request(context)?.api).await
+    }
+
+    async fn read_resource(
+        &self,
+        params: ReadResourceRequestParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<ReadResourceResponse, ErrorData> {
+        let resource = resources::read_resource(&self.request(context)?, &params.uri).await;
+        resource.map(Into::into)
+    }
+
+    async fn get_task(
+        &self,
+        params: GetTaskParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<GetTaskResult, ErrorData> {
+        let request = self.request(context)?;
+        let id = plans::parse_execution_id(&params.task_id)?;
+        let output = request.get(id, None).await?;
+        request.collect(&output).await;
+        let response = Response::by_id(&output, &request.console_url);
+        let failure = output.execution.failure.as_ref();
+        let payload = if !output.execution.status.is_terminal() {
+            TaskPayload::Working
+        } else if failure.is_some_and(|failure| failure.code == "CANCELLED") {
+            TaskPayload::Cancelled
+        } else {
+            let result = response.tool_result();
+            let result = result.unwrap_or_else(|error| result::error(error.message));
+            match serde_json::to_value(result) {
+                Ok(Value::Object(result)) => TaskPayload::Completed { result },
+                Ok(_) | Err(_) => return Err(ErrorData::internal_error("invalid result", None)),
+            }
+        };
+        let task = DetailedTask::new(result::task(&output), payload);
+        Ok(GetTaskResult::new(task))
+    }
+
+    async fn cancel_task(
+        &self,
+        params: CancelTaskParams,
+        context: RequestContext<RoleServer>,
+    ) -> Result<(), ErrorData> {
+        let id = plans::parse_execution_id(&params.task_id)?;
+        let reason = "the agent cancelled its task".to_owned();
+        let cancelled = requests::cancel(&self.request(context)?.api, id, reason).await;
+        cancelled.map_err(|failure| protocol_error(&failure))
+    }
+}

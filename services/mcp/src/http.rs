@@ -1,0 +1,295 @@
+//! The MCP server's HTTP endpoint. Each request carries its own bearer token, which the API checks, and no result
+//! depends on an earlier request. The session ID is used only to match a cancellation to its call.
+
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+
+use anyhow::Context as _;
+use axum::{
+    Json, Router,
+    body::{Body, to_bytes},
+    extract::{Query, Request, State},
+    http::{
+        HeaderMap, HeaderValue, Method, StatusCode,
+        header::{AUTHORIZATION, CONTENT_LENGTH, WWW_AUTHENTICATE},
+    },
+    middleware::{self, Next},
+    response::{IntoResponse as _, Response},
+    routing::get,
+};
+use client::{
+    api::{Api, Bare},
+    failure::Failure,
+    secrets::random_text,
+};
+use edge::{
+    http::{
+        server::{self, Bounds},
+        tls::Tls,
+    },
+    serve::tell_address,
+};
+use rmcp::{
+    model::CancelledNotificationParam,
+    transport::streamable_http_server::{
+        StreamableHttpServerConfig, StreamableHttpService, session::never::NeverSessionManager,
+    },
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use terminal::screen::Screen;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    call::{WAIT_S_DEFAULT, WAIT_S_MAX},
+    handler::{Agents, HttpCaller, Transport},
+    requests::{Requests, SessionKey},
+};
+
+/// The URL path of the endpoint.
+pub const PATH: &str = "/mcp";
+
+/// The path of the metadata that tells clients which identity provider issues tokens for this server (RFC 9728).
+pub const ABOUT: &str = "/.well-known/oauth-protected-resource";
+
+const SESSION_ID: &str = "mcp-session-id";
+
+/// The maximum request size. It leaves room for the largest step input.
+pub(super) const REQUEST_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// The largest message that is inspected for `initialize` and `notifications/cancelled`.
+const CONTROL_BYTES_MAX: usize = 16 * 1024;
+
+/// The shutdown grace period in which waiting calls report their execution IDs before all streams are closed.
+const CLOSE_AFTER: Duration = Duration::from_millis(500);
+
+/// The HTTP endpoint, which turns each request's token into an API client.
+#[derive(Clone)]
+pub struct Door {
+    /// A client without a token. Each request supplies its own.
+    bare: Bare,
+    /// The public URL that agents use.
+    url: String,
+    identity_providers: Arc<[String]>,
+    wait: Duration,
+    requests: Arc<Requests>,
+}
+
+impl Door {
+    pub fn new(
+        bare: Bare,
+        public_url: &str,
+        identity_providers: Vec<String>,
+    ) -> Result<Self, Failure> {
+        let is_url = |url: &str| url.starts_with("https://") || url.starts_with("http://");
+        if !is_url(public_url) {
+            return Err(Failure::Usage(format!(
+                "invalid URL `{public_url}`: it must start with `https://` or `http://`"
+            )));
+        }
+        Ok(Self {
+            bare,
+            url: public_url.trim_end_matches('/').to_owned(),
+            identity_providers: identity_providers.into(),
+            wait: Duration::from_secs(WAIT_S_DEFAULT),
+            requests: Arc::default(),
+        })
+    }
+
+    /// Sets how long a call waits for approval. The `wait` parameter in a request's URL overrides it.
+    #[must_use]
+    pub fn with_wait(self, wait: Duration) -> Self {
+        Self { wait, ..self }
+    }
+
+    /// Returns the server's routes. The API validates everything that they forward to it.
+    pub fn routes(self, stop: CancellationToken) -> Router {
+        let agents = Agents {
+            transport: Transport::Http { stop: stop.clone() },
+            console_url: self.url.clone(),
+            wait: self.wait,
+            requests: Arc::clone(&self.requests),
+        };
+        let closed = CancellationToken::new();
+        let close = closed.clone();
+        tokio::spawn(async move {
+            stop.cancelled().await;
+            tokio::time::sleep(CLOSE_AFTER).await;
+            close.cancel();
+        });
+        let config = StreamableHttpServerConfig::default()
+            .with_max_request_body_bytes(REQUEST_BYTES_MAX)
+            .with_legacy_session_mode(false)
+            .with_json_response(true)
+            .with_cancellation_token(closed)
+            // Reject cross-origin pages, whichever host name they use for this address. The host is not checked,
+            // because it differs behind an ingress; the token controls access.
+            .with_allowed_origins(self.origins())
+            .enforce_origin_validation()
+            .disable_allowed_hosts();
+        let sessions = Arc::new(NeverSessionManager::default());
+        let service = StreamableHttpService::new(move || Ok(agents.clone()), sessions, config);
+        Router::new()
+            .route_service(PATH, service)
+            .layer(middleware::from_fn(super::numbers::convert))
+            .layer(middleware::from_fn_with_state(self.clone(), identified))
+            .route(ABOUT, get(about))
+            .route(&format!("{ABOUT}{PATH}"), get(about))
+            .with_state(self)
+    }
+
+    /// Returns the allowed origins: the public URL and, if it is local, every loopback name.
+    fn origins(&self) -> Vec<String> {
+        let is_local = ["http://127.0.0.1", "http://[::1]", "http://localhost"];
+        let is_local = is_local.iter().any(|local| self.url.starts_with(local));
+        let local = ["http://127.0.0.1:*", "http://[::1]:*", "http://localhost:*"];
+        let local = local.iter().filter(|_| is_local).map(|&it| it.to_owned());
+        local.chain([self.url.clone()]).collect()
+    }
+
+    /// Returns an authentication challenge, which points clients to the identity providers if any are configured.
+    fn asks(&self, why: &str) -> Response {
+        let challenge = if self.identity_providers.is_empty() {
+            "Bearer".to_owned()
+        } else {
+            format!("Bearer resource_metadata=\"{}{ABOUT}{PATH}\"", self.url)
+        };
+        let mut headers = HeaderMap::new();
+        if let Ok(challenge) = HeaderValue::from_str(&challenge) {
+            headers.insert(WWW_AUTHENTICATE, challenge);
+        }
+        (StatusCode::UNAUTHORIZED, headers, why.to_owned()).into_response()
+    }
+}
+
+/// Authenticates a request by checking its token with the API.
+async fn identified(State(door): State<Door>, request: Request, next: Next) -> Response {
+    let header = request.headers().get(AUTHORIZATION);
+    let header = header.and_then(|value| value.to_str().ok());
+    let Some((scheme, token)) = header.and_then(|value| value.split_once(' ')) else {
+        return door.asks("send a token in `Authorization: Bearer …`");
+    };
+    if !scheme.eq_ignore_ascii_case("bearer") {
+        return door.asks("send a token in `Authorization: Bearer …`");
+    }
+    match door.bare.with_token(token.trim()).identified().await {
+        Ok(api) => in_session(&door, api, request, next).await,
+        Err(Failure::Refused(refusal)) if refusal.status == 401 => {
+            door.asks("the token is invalid or has expired")
+        }
+        Err(failure) => {
+            let status = StatusCode::SERVICE_UNAVAILABLE;
+            (status, format!("cannot query the control plane: {failure}")).into_response()
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Parameters {
+    wait: Option<u64>,
+}
+
+/// The fields of a JSON-RPC message that are needed for session handling.
+#[derive(Deserialize)]
+struct Control {
+    method: String,
+    #[serde(default)]
+    params: Value,
+}
+
+/// Issues session IDs, and handles cancellations and session termination.
+async fn in_session(door: &Door, api: Api, request: Request, next: Next) -> Response {
+    let wait = match Query::<Parameters>::try_from_uri(request.uri()) {
+        Ok(Query(Parameters { wait })) if wait.is_none_or(|wait| wait <= WAIT_S_MAX) => wait,
+        Ok(_) | Err(_) => {
+            let message = format!("invalid `wait` in the URL: use 0 to {WAIT_S_MAX} seconds");
+            return (StatusCode::BAD_REQUEST, message).into_response();
+        }
+    };
+    let (mut parts, mut body) = request.into_parts();
+    let header = |name: &str| parts.headers.get(name)?.to_str().ok();
+    let session = header(SESSION_ID).map(|id| SessionKey::new(&api, id));
+    if let (&Method::DELETE, Some(session)) = (&parts.method, &session) {
+        door.requests.close(&api, session).await;
+        return StatusCode::NO_CONTENT.into_response();
+    }
+    let length = header(CONTENT_LENGTH.as_str()).and_then(|it| it.parse::<usize>().ok());
+    let mut control = None;
+    if length.is_some_and(|length| length <= CONTROL_BYTES_MAX) {
+        let Ok(bytes) = to_bytes(body, CONTROL_BYTES_MAX).await else {
+            return (StatusCode::BAD_REQUEST, "the request body is incomplete").into_response();
+        };
+        control = serde_json::from_slice::<Control>(&bytes).ok();
+        body = Body::from(bytes);
+    }
+    parts.extensions.insert(HttpCaller {
+        api: api.clone(),
+        session: session.clone(),
+        wait: wait.map(Duration::from_secs),
+    });
+    let mut response = next.run(Request::from_parts(parts, body)).await;
+    let Some(Control { method, params }) = control.filter(|_| response.status().is_success())
+    else {
+        return response;
+    };
+    if method == "initialize"
+        && let Ok(id) = HeaderValue::from_str(&random_text())
+    {
+        response.headers_mut().insert(SESSION_ID, id);
+    } else if method == "notifications/cancelled"
+        && let Some(session) = session
+        && let Ok(cancelled) = serde_json::from_value::<CancelledNotificationParam>(params)
+    {
+        // Spawn a task, so that the cancellation completes even if the client closes this connection immediately.
+        let requests = Arc::clone(&door.requests);
+        let cancel = tokio::spawn(async move { requests.cancel(&api, session, cancelled).await });
+        let _ = cancel.await;
+    }
+    response
+}
+
+async fn about(State(door): State<Door>) -> Json<Value> {
+    Json(json!({
+        "resource": format!("{}{PATH}", door.url),
+        "authorization_servers": *door.identity_providers,
+        "bearer_methods_supported": ["header"],
+    }))
+}
+
+/// The listener settings of the endpoint.
+pub struct Place {
+    pub listen: SocketAddr,
+    pub tls: Option<Arc<Tls>>,
+    /// A file to write the address to once the server is listening.
+    pub address_file: Option<PathBuf>,
+}
+
+/// Serves requests until `stop` is cancelled.
+pub async fn serve(
+    door: Door,
+    place: Place,
+    screen: Screen,
+    stop: CancellationToken,
+) -> Result<(), Failure> {
+    let Place {
+        listen,
+        tls,
+        address_file,
+    } = place;
+    let listener = TcpListener::bind(listen).await;
+    let listener =
+        listener.map_err(|error| Failure::Usage(format!("cannot listen on {listen}: {error}")))?;
+    let address = listener.local_addr().map_err(anyhow::Error::new)?;
+    if let Some(file) = address_file {
+        tell_address(&file, address)
+            .with_context(|| format!("cannot write `{}`", file.display()))?;
+    }
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let url = format!("{scheme}://{address}{PATH}");
+    screen.answer(&json!({ "url": url }), || {
+        format!("serving agents at {url}")
+    });
+    let routes = door.routes(stop.clone());
+    server::serve(listener, tls, routes, stop, Bounds::default()).await;
+    Ok(())
+}

@@ -1,0 +1,28 @@
+//! `mcp`: lets agents call installed actions over the Model Context Protocol. Every call is an intent with a
+//! one-step plan, so policy evaluates it, approvers vote where required, and the log records it.
+//!
+//! * [`handler`]: handles MCP requests
+//! * [`catalogue`]: installed actions and their names; [`tools`] and [`schema`]: how they are listed
+//! * [`call`]: runs a call from intent to outcome; [`result`]: builds the response
+//! * [`staleness`]: detects replayed results that later changes have made stale
+//! * [`plans`]: the built-in tools
+//! * [`resources`]: resources and prompts of attached servers
+//! * [`requests`]: cancelled requests and closed sessions
+//! * [`door`]: the HTTP endpoint, where each caller has its own token
+//!
+//! Results do not depend on in-memory state, so any replica can serve any request. By design, there is no tool for
+//! voting: an agent never approves.
+
+pub mod call;
+pub mod catalogue;
+pub mod handler;
+pub mod http;
+pub mod numbers;
+mod plans;
+pub mod requests;
+pub mod resources;
+pub mod result;
+pub mod schema;
+pub mod staleness;
+pub mod stdio;
+mod tools;

@@ -1,0 +1,77 @@
+//! Preserves the precision of long numbers between an agent and `rmcp`. See [`bridge::mcp::numbers`].
+
+use std::{borrow::Cow, io};
+
+use axum::{
+    body::{Body, Bytes, HttpBody as _, to_bytes},
+    extract::Request,
+    http::{StatusCode, header::CONTENT_LENGTH},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use bridge::mcp::numbers::{relay, tag, without_lone_surrogates};
+use contracts::canonical::decimal;
+use futures::TryStreamExt as _;
+use serde_json::{Value, json};
+use tokio::{
+    io::{DuplexStream, duplex, stdin, stdout},
+    task::JoinHandle,
+};
+
+use crate::http::REQUEST_BYTES_MAX;
+
+const BUFFER_BYTES: usize = 64 * 1024;
+
+/// The method that replaces an unparsable request. Its `error` parameter is returned to the client.
+pub const UNREADABLE: &str = "control-plane/unreadable";
+
+/// Preprocesses a message from standard input. Without this, `rmcp` would never respond to a request that contains
+/// a lone surrogate.
+fn read(message: Vec<u8>) -> Vec<u8> {
+    let Cow::Owned(repaired) = without_lone_surrogates(&message) else {
+        return tag(message);
+    };
+    let parsed: Value = serde_json::from_slice(&repaired).unwrap_or_default();
+    let Some(id) = parsed.get("id").filter(|_| parsed.get("method").is_some()) else {
+        return repaired;
+    };
+    let error = "a string contains half of a UTF-16 surrogate pair, such as a truncated emoji: remove it and repeat \
+                 the call";
+    let params =
+        json!({ "error": error, "_meta": parsed.pointer("/params/_meta").unwrap_or(&json!({})) });
+    let request = json!({ "jsonrpc": "2.0", "id": id, "method": UNREADABLE, "params": params });
+    format!("{request}\n").into_bytes()
+}
+
+/// Returns the stdio transport, and a task that finishes once all output is written.
+pub fn stdio() -> ((DuplexStream, DuplexStream), JoinHandle<io::Result<()>>) {
+    let (requests, to_server) = duplex(BUFFER_BYTES);
+    let (responses, from_server) = duplex(BUFFER_BYTES);
+    tokio::spawn(relay(stdin(), to_server, read));
+    let writing = tokio::spawn(relay(from_server, stdout(), decimal::untag_bytes));
+    ((requests, responses), writing)
+}
+
+/// Applies the same number conversion as HTTP middleware.
+pub async fn convert(request: Request, next: Next) -> Response {
+    let (mut parts, body) = request.into_parts();
+    let Ok(message) = to_bytes(body, REQUEST_BYTES_MAX).await else {
+        let error = format!("the request is incomplete or larger than {REQUEST_BYTES_MAX} bytes");
+        return (StatusCode::PAYLOAD_TOO_LARGE, error).into_response();
+    };
+    parts.headers.remove(CONTENT_LENGTH);
+    let request = Request::from_parts(parts, tag(message.into()).into());
+    let (mut parts, body) = next.run(request).await.into_parts();
+    let untag = |message: Bytes| decimal::untag_bytes(message.into());
+    parts.headers.remove(CONTENT_LENGTH);
+    let body = if body.size_hint().exact().is_some() {
+        match to_bytes(body, usize::MAX).await {
+            Ok(message) => untag(message).into(),
+            Err(_) => return StatusCode::INTERNAL_SERVER_ERROR.into_response(),
+        }
+    } else {
+        // Each frame of a stream contains exactly one event.
+        Body::from_stream(body.into_data_stream().map_ok(untag))
+    };
+    Response::from_parts(parts, body)
+}

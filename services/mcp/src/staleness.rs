@@ -1,0 +1,71 @@
+//! Detects a replayed success that would mislead its caller.
+//!
+//! After `checkout b` (never collected) and `checkout main`, another `checkout b` joins the first one. Running it
+//! could repeat a payment, and reporting success would put the next commit on the wrong branch.
+
+use std::collections::BTreeSet;
+
+use client::api::Api;
+use contracts::{
+    ids::SkillKey,
+    manifest::Effect,
+    operations::execution::{ExecutionRecord, ListOutput, StepStatus, StepSummary},
+    plan::{Mode, Status},
+    registry::OperationName,
+};
+use serde_json::json;
+
+use crate::{call, catalogue};
+
+/// The maximum number of later executions to inspect.
+const LATER_MAX: u32 = 200;
+
+/// Returns true if the caller may have changed something since the execution completed. All skills count, because
+/// several can operate on the same data. Returns false if the caller is not allowed to list executions.
+pub async fn is_stale(api: &Api, record: &ExecutionRecord) -> bool {
+    // A cancellation may have arrived too late to stop the call.
+    let is_done =
+        |step: &StepSummary| step.undoes.is_some() || step.status == StepStatus::Completed;
+    let is_success = record.status == Status::Completed
+        || (record.status == Status::Failed && record.steps.iter().flatten().all(is_done));
+    is_success && has_later_write(api, record).await == Some(true)
+}
+
+async fn has_later_write(api: &Api, record: &ExecutionRecord) -> Option<bool> {
+    let input =
+        json!({ "actorId": api.principal, "updatedFrom": record.updated_at, "limit": LATER_MAX });
+    let listed: ListOutput = api.ask(OperationName::ExecutionList, &input).await.ok()?;
+    let later = listed.items.iter().filter(|it| {
+        it.execution_id != record.execution_id
+            && it.mode != Some(Mode::Observe)
+            && it.status != Status::Rejected
+    });
+    let mut called = BTreeSet::new();
+    for execution in later {
+        // A single call has no effect until it finishes, but an unfinished plan may have completed steps.
+        let Some(action) = execution.text.as_deref().and_then(call::action_in) else {
+            return Some(true);
+        };
+        called.extend(execution.status.is_terminal().then_some(action));
+    }
+    let skills: BTreeSet<SkillKey> = called
+        .iter()
+        .filter_map(|it| it.split_once('/')?.0.parse().ok())
+        .collect();
+    for skill in skills {
+        let mut cursor = None;
+        loop {
+            let page = catalogue::page(api, Some(skill.clone()), cursor)
+                .await
+                .ok()?;
+            for read in page.items.iter().filter(|it| it.effect == Effect::Read) {
+                called.remove(read.uses.as_str());
+            }
+            cursor = page.next_cursor;
+            if cursor.is_none() {
+                break;
+            }
+        }
+    }
+    Some(!called.is_empty() || listed.next_cursor.is_some())
+}

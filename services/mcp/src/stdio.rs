@@ -1,0 +1,34 @@
+//! The server over standard input and output, for a single client.
+
+use std::{sync::Arc, time::Duration};
+
+use client::{api::Api, failure::Failure};
+use rmcp::ServiceExt as _;
+
+use crate::{
+    handler::{Agents, Transport},
+    numbers,
+    requests::{Requests, SessionKey},
+};
+
+/// Serves until the client disconnects. `wait` is how long a call waits for an approval.
+pub async fn serve(api: Api, wait: Duration) -> Result<(), Failure> {
+    let requests = Arc::new(Requests::default());
+    let agents = Agents {
+        transport: Transport::Stdio(Arc::new(api.clone())),
+        console_url: api.page(""),
+        wait,
+        requests: Arc::clone(&requests),
+    };
+    let (transport, writing) = numbers::stdio();
+    let served = Box::pin(agents.serve(transport)).await;
+    let served = served.map_err(|error| {
+        Failure::Unsuccessful(format!("the MCP handshake with the client failed: {error}"))
+    })?;
+    let ended = served.waiting().await;
+    requests.close(&api, &SessionKey::new(&api, "")).await;
+    // Ignore write errors: a disconnected client cannot read the last responses.
+    let _ = writing.await;
+    ended.map_err(anyhow::Error::new)?;
+    Ok(())
+}

@@ -1,0 +1,312 @@
+//! The audit report of an execution: the requester, the policies that were evaluated, the inputs of each step, and
+//! the votes.
+
+mod text;
+
+use std::collections::BTreeMap;
+
+use contracts::{
+    canonical::Digest,
+    event::Event,
+    events::{executor::StepBlocked, planner::PlanCompiled},
+    facts::{Actor, StepVerdict, is_digest_of},
+    ids::{BlockId, StepId},
+    operations::execution::{ExecutionRecord, StepSummary},
+    plan::{RiskTier, Verdict},
+    record::Recorded,
+    time::Timestamp,
+};
+use domain::{
+    binding::{self, Given},
+    record,
+};
+use serde::Serialize;
+use serde_json::Value;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Account {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    asked: Option<Request>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    plan: Option<Planned>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict: Option<Judged>,
+    steps: Vec<Step>,
+    votes: Vec<Vote>,
+    /// The status after the last event of the execution.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    status: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failure: Option<String>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Request {
+    by: Actor,
+    text: String,
+    at: Timestamp,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Planned {
+    plan_hash: Digest,
+    at: Timestamp,
+    source: Value,
+}
+
+/// The verdict on the plan and the policy version that produced it.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Judged {
+    verdict: Verdict,
+    risk_tier: RiskTier,
+    at: Timestamp,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy_version: Option<Digest>,
+    /// Who activated this policy version, and when.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    policy_activated: Option<Activated>,
+}
+
+#[derive(Clone, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Activated {
+    by: Actor,
+    at: Timestamp,
+}
+
+/// Policy activations by bundle hash. Only the latest activation of each bundle is kept.
+#[derive(Default)]
+pub struct Activations(BTreeMap<Digest, Activated>);
+
+impl Activations {
+    /// Applies the next catalog event.
+    pub fn take(&mut self, recorded: &Recorded) {
+        if let Event::PolicyActivationRequested(event) = &recorded.event {
+            let activated = Activated {
+                by: event.by.clone(),
+                at: event.requested_at,
+            };
+            self.0.insert(event.hash, activated);
+        }
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Step {
+    #[serde(flatten)]
+    summary: StepSummary,
+    /// The policies that determined the step's verdict.
+    policy_ids: Vec<String>,
+    /// The inputs with all output references resolved. Secrets appear by name only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    inputs: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    output: Option<Value>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Vote {
+    step_id: StepId,
+    approves: bool,
+    by: Actor,
+    at: Timestamp,
+    /// The reason the step required approval.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    inputs_digest: Option<Digest>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    inputs: Option<Value>,
+    /// True if the voter's client specified the digest of the inputs that it displayed.
+    names_inputs: bool,
+    names_plan: bool,
+    /// The voter's note or rejection reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<String>,
+}
+
+/// The state folded from the events read so far.
+#[derive(Default)]
+struct Reading<'a> {
+    asked: Option<Request>,
+    plan: Option<&'a PlanCompiled>,
+    verdict: Option<Judged>,
+    activated: BTreeMap<Digest, Activated>,
+    rules: BTreeMap<StepId, &'a StepVerdict>,
+    inputs: BTreeMap<Digest, Value>,
+    /// The digest of each step's latest inputs.
+    given: BTreeMap<StepId, Digest>,
+    /// The results of finished steps.
+    outputs: BTreeMap<StepId, Given<'a>>,
+    blocks: BTreeMap<BlockId, &'a StepBlocked>,
+    votes: Vec<Vote>,
+}
+
+impl Account {
+    /// Builds the report from all events of the execution, in log order.
+    pub fn of(activations: Activations, execution: &[Recorded]) -> Self {
+        let mut reading = Reading {
+            activated: activations.0,
+            ..Reading::default()
+        };
+        for recorded in execution {
+            reading.take(&recorded.event);
+        }
+        let record = record::of(execution);
+        reading.told(record)
+    }
+}
+
+impl<'a> Reading<'a> {
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the execution record already covers the other events"
+    )]
+    fn take(&mut self, event: &'a Event) {
+        match event {
+            Event::IntentReceived(event) => {
+                self.asked = Some(Request {
+                    by: event.actor.clone(),
+                    text: event.text.clone(),
+                    at: event.received_at,
+                });
+            }
+            Event::PlanCompiled(event) => self.plan = Some(event),
+            Event::PlanVerified(event) => {
+                self.rules.extend(
+                    event
+                        .steps
+                        .iter()
+                        .map(|(step, verdict)| (step.clone(), verdict)),
+                );
+                self.verdict = Some(Judged {
+                    verdict: event.verdict,
+                    risk_tier: event.risk_tier,
+                    at: event.verified_at,
+                    policy_version: event.policy_version,
+                    policy_activated: event
+                        .policy_version
+                        .and_then(|hash| self.activated.get(&hash).cloned()),
+                });
+            }
+            Event::StepProposed(event) => {
+                self.inputs
+                    .insert(event.inputs_digest, event.inputs.clone());
+            }
+            Event::StepJudged(event) => {
+                self.rules.insert(event.step_id.clone(), &event.verdict);
+            }
+            Event::StepBlocked(event) => {
+                self.given(&event.step_id, event.inputs_digest);
+                self.blocks.insert(event.block_id, event);
+            }
+            Event::StepStarted(event) => self.given(&event.step_id, event.inputs_digest),
+            Event::StepCompleted(event) => {
+                let output = Given::Output(&event.output);
+                self.outputs.insert(event.step_id.clone(), output);
+            }
+            Event::StepSkipped(event) => {
+                self.outputs.insert(event.step_id.clone(), Given::Nothing);
+            }
+            Event::StepResolved(event) => {
+                if let Some(output) = &event.output {
+                    let output = Given::Output(output);
+                    self.outputs.insert(event.step_id.clone(), output);
+                }
+            }
+            Event::ExecutionApproved(event) => {
+                let vote = Vote {
+                    note: event.note.clone(),
+                    names_inputs: event.inputs_digest.is_some(),
+                    names_plan: event.plan_hash.is_some(),
+                    ..self.vote(&event.step_id, event.block_id, &event.by, event.approved_at)
+                };
+                self.votes.push(vote);
+            }
+            Event::ExecutionRejected(event) => {
+                let vote = Vote {
+                    approves: false,
+                    note: Some(event.reason.clone()),
+                    names_inputs: event.inputs_digest.is_some(),
+                    names_plan: event.plan_hash.is_some(),
+                    ..self.vote(&event.step_id, event.block_id, &event.by, event.rejected_at)
+                };
+                self.votes.push(vote);
+            }
+            _ => {}
+        }
+    }
+
+    /// Records the digest of a step's inputs. Inputs that are not known yet are resolved from the
+    /// plan and the outputs so far, and kept if they match the digest.
+    fn given(&mut self, step: &StepId, digest: Digest) {
+        self.given.insert(step.clone(), digest);
+        if self.inputs.contains_key(&digest) {
+            return;
+        }
+        let steps = self.plan.into_iter().flat_map(|plan| &plan.plan.steps);
+        let Some(planned) = steps.into_iter().find(|planned| planned.id == *step) else {
+            return;
+        };
+        let inputs = binding::resolve(&planned.with, |id| self.outputs.get(id).copied());
+        if let Some(inputs) = inputs.ok().filter(|it| is_digest_of(&digest, it)) {
+            self.inputs.insert(digest, inputs);
+        }
+    }
+
+    fn vote(&self, step: &StepId, block: BlockId, by: &Actor, at: Timestamp) -> Vote {
+        let block = self.blocks.get(&block);
+        let digest = block.map(|block| block.inputs_digest);
+        Vote {
+            step_id: step.clone(),
+            approves: true,
+            by: by.clone(),
+            at,
+            reason: block.map(|block| block.reason.clone()),
+            inputs_digest: digest,
+            inputs: digest.and_then(|digest| self.inputs.get(&digest).cloned()),
+            names_inputs: false,
+            names_plan: false,
+            note: None,
+        }
+    }
+
+    fn told(mut self, record: Option<ExecutionRecord>) -> Account {
+        let status = record.as_ref().map(|record| record.status.as_str());
+        let failure = record.as_ref().and_then(|record| record.failure.as_ref());
+        let failure = failure.map(|it| it.message.clone().unwrap_or_else(|| it.code.clone()));
+        let steps = record.and_then(|record| record.steps).unwrap_or_default();
+        let steps = steps.into_iter().map(|summary| {
+            let rule = self.rules.get(&summary.id);
+            let digest = self.given.get(&summary.id);
+            Step {
+                policy_ids: rule.map(|rule| rule.policy_ids.clone()).unwrap_or_default(),
+                inputs: digest.and_then(|digest| self.inputs.get(digest).cloned()),
+                output: match self.outputs.get(&summary.id) {
+                    Some(Given::Output(output)) => Some((*output).clone()),
+                    Some(Given::Nothing) | None => None,
+                },
+                summary,
+            }
+        });
+        Account {
+            steps: steps.collect(),
+            asked: self.asked.take(),
+            plan: self.plan.map(|plan| Planned {
+                plan_hash: plan.deterministic_hash,
+                at: plan.compiled_at,
+                source: serde_json::to_value(&plan.source).unwrap_or_default(),
+            }),
+            verdict: self.verdict.take(),
+            votes: self.votes,
+            status,
+            failure,
+        }
+    }
+}

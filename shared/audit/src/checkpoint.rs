@@ -1,0 +1,64 @@
+//! Verifies the signature of a checkpoint against the trusted keys.
+
+use std::path::Path;
+
+use anyhow::Context as _;
+use client::failure::Failure;
+use contracts::operations::evidence::GetOutput;
+use domain::evidence::checkpoint::{Checkpoint, Verifier};
+use terminal::session::Global;
+
+/// The trusted checkpoint keys.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Keys {
+    /// Public key of the log's signer, as `<name>+<8 digits>+<key>`; repeat it if the key was rotated [default: the
+    /// key in a context created by `up`]
+    #[arg(long = "key", value_name = "KEY")]
+    keys: Vec<Verifier>,
+}
+
+impl Keys {
+    /// Returns the keys given on the command line, or else the context's key.
+    pub fn known(&self, global: &Global) -> Vec<Verifier> {
+        if !self.keys.is_empty() {
+            return self.keys.clone();
+        }
+        let own = || global.context().ok()?.checkpoint_key?.parse().ok();
+        own().into_iter().collect()
+    }
+
+    /// Reads a checkpoint and verifies that one of the keys signed it.
+    pub fn open(&self, global: &Global, file: &Path) -> Result<Checkpoint, Failure> {
+        let note = terminal::input::lines(file)?;
+        // An evidence file also contains a checkpoint.
+        let evidence = serde_json::from_str::<GetOutput>(&note);
+        let note = evidence.map_or(note, |evidence| evidence.checkpoint);
+        opened(&self.needed(global)?, &note, &file.display().to_string())
+    }
+
+    pub fn needed(&self, global: &Global) -> Result<Vec<Verifier>, Failure> {
+        let known = self.known(global);
+        if known.is_empty() {
+            return Err(Failure::Usage(
+                "specify the log's public key with `--key`: you can get it from the control plane's operator"
+                    .to_owned(),
+            ));
+        }
+        Ok(known)
+    }
+}
+
+pub fn opened(known: &[Verifier], note: &str, what: &str) -> Result<Checkpoint, Failure> {
+    let mut refused = None;
+    for verifier in known {
+        match verifier.open(note) {
+            Ok(checkpoint) => return Ok(checkpoint),
+            Err(error) => refused = Some(error),
+        }
+    }
+    let why = refused.map_or_else(
+        || "no key is available".to_owned(),
+        |error| error.to_string(),
+    );
+    Err(Failure::Unsuccessful(format!("{what}: {why}")))
+}

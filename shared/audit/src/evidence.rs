@@ -1,0 +1,217 @@
+//! Reads the output of `evidence get` and reports how it differs from what was signed.
+
+use std::path::Path;
+
+use client::failure::Failure;
+use contracts::{
+    canonical::Digest,
+    ids::{ExecutionId, WorkspaceId},
+    operations::evidence::{GetOutput, Proved},
+    position::{Position, StreamId},
+    subject::{AggregateId, Subject},
+};
+use domain::evidence::{
+    checkpoint::Checkpoint,
+    shown::{Part, Shown},
+    tree,
+};
+use journal::stored::Entry;
+use replay::{
+    export::{InvalidLine, Line},
+    report::Place,
+};
+
+/// An event in the evidence.
+pub struct Evident {
+    pub entry: Entry,
+    pub hash: Digest,
+    /// The inclusion proof of the event.
+    pub proof: Vec<Digest>,
+}
+
+/// Reads an evidence file, regardless of its encoding and line endings.
+pub fn read(path: &Path) -> Result<GetOutput, Failure> {
+    let text = terminal::input::lines(path)?;
+    serde_json::from_str(&text).map_err(|error| {
+        let (file, is_cut) = (path.display(), error.is_eof());
+        let why = if is_cut {
+            "the file is truncated".to_owned()
+        } else {
+            format!("not valid `evidence get` output: {error}")
+        };
+        Failure::Usage(format!("`{file}`: {why}"))
+    })
+}
+
+/// Converts the events in the evidence to log entries.
+pub fn events(entries: Vec<Proved>) -> Result<Vec<Evident>, Failure> {
+    let entries = entries.into_iter().enumerate().map(|(index, proved)| {
+        evident(proved).map_err(|error| Failure::Usage(format!("`/entries/{index}`: {error}")))
+    });
+    entries.collect()
+}
+
+fn evident(proved: Proved) -> Result<Evident, InvalidLine> {
+    let Proved {
+        stream,
+        sequence,
+        subject,
+        headers,
+        payload,
+        proof,
+        stored_at,
+    } = proved;
+    let line = Line {
+        stream,
+        sequence,
+        subject,
+        headers,
+        payload,
+        stored_at,
+        check: None,
+    };
+    let entry = line.entry()?;
+    Ok(Evident {
+        hash: entry.raw.hash(),
+        entry,
+        proof,
+    })
+}
+
+impl Evident {
+    pub fn is_in(&self, checkpoint: &Checkpoint) -> bool {
+        let Position { stream, sequence } = self.entry.position;
+        let tree = checkpoint.trees.get(&stream);
+        let place = tree.zip(sequence.checked_sub(1));
+        place.is_some_and(|(tree, index)| {
+            tree::includes(&tree.root, tree.size, index, &self.hash, &self.proof)
+        })
+    }
+
+    fn place(&self) -> Place {
+        let Entry { position, raw, .. } = &self.entry;
+        match raw.subject.parse::<Subject>() {
+            Ok(subject) => Place::of(*position, &subject),
+            Err(_) => Place::nowhere(*position, &raw.subject),
+        }
+    }
+
+    /// Returns the event's sort key. Catalog events come first because decisions depend on them.
+    fn order(&self) -> (Option<StreamId>, u64) {
+        match self.entry.position {
+            Position {
+                stream: StreamId::Catalogue,
+                sequence,
+            } => (None, sequence),
+            Position { stream, sequence } => (Some(stream), sequence),
+        }
+    }
+}
+
+/// Checks that these are exactly the signed events, in order. The signature covers the whole set. The error lists
+/// one difference per line.
+pub fn are_all(
+    checkpoint: &Checkpoint,
+    workspace: &WorkspaceId,
+    execution: ExecutionId,
+    entries: &[Evident],
+) -> Result<(), Failure> {
+    let hashes: Vec<_> = entries.iter().map(|evident| evident.hash).collect();
+    let shown = Shown::new(workspace.clone(), execution, &hashes);
+    if checkpoint.shown.as_ref() != Some(&shown) {
+        let mut lines = vec![
+            "the events do not match the signed evidence for this execution: some were modified, removed, \
+             inserted or reordered"
+                .to_owned(),
+        ];
+        lines.extend(otherwise(checkpoint, &shown, entries));
+        return Err(Failure::Unsuccessful(lines.join("\n")));
+    }
+    let is_moved = |pair: &&[Evident]| matches!(pair, [one, other] if one.order() >= other.order());
+    let mut moved = entries.windows(2).filter(is_moved).flatten();
+    // The set of events is correct, so the proofs identify which one is out of place.
+    if let Some(first) = moved.next() {
+        let is_wrong = |it: &&Evident| !it.is_in(checkpoint);
+        let wrong = entries.iter().find(is_wrong).unwrap_or(first);
+        let place = wrong.place();
+        return Err(Failure::Unsuccessful(format!(
+            "{place}: its `stream` or `sequence` was modified: the events are not in log order"
+        )));
+    }
+    Ok(())
+}
+
+/// Lists the differences from what was signed, as far as they can be determined.
+fn otherwise(checkpoint: &Checkpoint, found: &Shown, entries: &[Evident]) -> Vec<String> {
+    let Some(signed) = &checkpoint.shown else {
+        return vec!["the checkpoint was not signed as part of any evidence".to_owned()];
+    };
+    let mut lines = Vec::new();
+    let (workspace, execution) = (&signed.workspace, signed.execution);
+    if (workspace, execution) != (&found.workspace, found.execution) {
+        lines.push(format!(
+            "`workspaceId` or `executionId` was modified: the evidence is signed for {execution} in \
+             workspace `{workspace}`"
+        ));
+    }
+    let changed = entries.iter().filter(|evident| !evident.is_in(checkpoint));
+    let changed: Vec<_> = changed.map(Evident::place).collect();
+    lines.extend(
+        changed
+            .iter()
+            .map(|place| format!("{place}: the event was modified or inserted")),
+    );
+    let pairs = entries.windows(2);
+    lines.extend(pairs.filter_map(|pair| match pair {
+        [one, other] if one.order() == other.order() => {
+            Some(format!("{}: the event appears twice", other.place()))
+        }
+        [one, other] if one.order() > other.order() && changed.is_empty() => Some(format!(
+            "{}: the event appears after a later event",
+            other.place()
+        )),
+        _ => None,
+    }));
+    if changed.is_empty() {
+        lines.extend(missing(entries));
+    }
+    if found.events != signed.events {
+        let (found, signed) = (found.events, signed.events);
+        lines.push(format!(
+            "the evidence contains {found} events, but {signed} were signed"
+        ));
+    }
+    lines
+}
+
+/// Lists the gaps in each aggregate's version sequence.
+fn missing(entries: &[Evident]) -> Vec<String> {
+    let mut reached: Vec<(AggregateId, u64)> = Vec::new();
+    let mut lines = Vec::new();
+    let subjects = entries.iter().map(|it| it.entry.raw.subject.parse());
+    for Subject {
+        aggregate, version, ..
+    } in subjects.flatten()
+    {
+        let before = reached.iter_mut().find(|(known, _)| *known == aggregate);
+        let due = before.as_ref().map_or(1, |(_, version)| version + 1);
+        if version > due {
+            let last = version - 1;
+            lines.push(format!("{aggregate}: versions {due} to {last} are missing"));
+        }
+        match before {
+            Some((_, reached)) => *reached = version,
+            None => reached.push((aggregate, version)),
+        }
+    }
+    lines
+}
+
+/// Returns true if the entry belongs to the execution, its incidents, or the catalog that its decisions were based
+/// on.
+pub fn is_about(workspace: &WorkspaceId, execution: ExecutionId, entry: &Entry) -> bool {
+    let subject = entry.raw.subject.parse::<Subject>().ok();
+    subject
+        .and_then(|it| Part::of(workspace, execution, &it.aggregate))
+        .is_some()
+}

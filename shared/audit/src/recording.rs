@@ -1,0 +1,137 @@
+//! Reads files that contain part of a log: an export, or the evidence of an execution. Neither requires a control
+//! plane.
+
+use std::path::Path;
+
+use client::failure::Failure;
+use contracts::{
+    ids::{ExecutionId, WorkspaceId},
+    position::Position,
+    record::Recorded,
+    subject::{AggregateId, AggregateKind},
+};
+use journal::stored::Entry;
+use replay::export::file::{Export, FileError, Message};
+
+use crate::{account::Activations, evidence};
+
+/// A file that is read one message at a time.
+pub enum Recording {
+    Export(Box<Export>),
+    /// The evidence of a single execution, which is small enough to hold in memory.
+    Evidence(std::vec::IntoIter<Entry>),
+}
+
+/// An execution read from a file.
+#[derive(Default)]
+pub struct Execution {
+    pub events: Vec<Recorded>,
+    /// The policy activations. Exports start with the catalog, so these are read first.
+    pub activations: Activations,
+    /// The position of the last event.
+    pub last: Option<Position>,
+}
+
+impl Recording {
+    pub async fn open(path: &Path) -> Result<Self, Failure> {
+        match Export::open(path).await {
+            Ok(export) => Ok(Self::Export(Box::new(export))),
+            Err(FileError::NotAnExport { .. }) => {
+                let evidence = evidence::read(path).map_err(|_| neither(path))?;
+                let events = evidence::events(evidence.entries)?;
+                let entries: Vec<_> = events.into_iter().map(|event| event.entry).collect();
+                Ok(Self::Evidence(entries.into_iter()))
+            }
+            Err(error) => Err(unusable(error)),
+        }
+    }
+
+    /// Returns the next message, and whether it is known to have been modified since the export.
+    pub async fn next(&mut self) -> Result<Option<Message>, Failure> {
+        match self {
+            Self::Export(export) => export.next().await.map_err(unusable),
+            Self::Evidence(entries) => Ok(entries.next().map(|entry| Message {
+                entry,
+                is_changed: false,
+            })),
+        }
+    }
+
+    /// Reads the full history of an execution. Fails if a version is missing or the hash chain is broken.
+    pub async fn execution(
+        mut self,
+        execution: ExecutionId,
+        workspace: Option<&WorkspaceId>,
+    ) -> Result<Execution, Failure> {
+        let mut found: Option<(AggregateId, Execution)> = None;
+        let mut activations = Activations::default();
+        let id = execution.to_string();
+        let is_named = |subject: &str| {
+            let mut tokens = subject.split('.').skip(2);
+            let kind = tokens.next();
+            kind == Some(AggregateKind::Execution.as_str()) && tokens.nth(1) == Some(id.as_str())
+        };
+        while let Some(Message { entry, is_changed }) = self.next().await? {
+            if !is_named(&entry.raw.subject) {
+                if let Ok(recorded) = &entry.recorded {
+                    activations.take(recorded);
+                }
+                continue;
+            }
+            let recorded = match entry.recorded {
+                Ok(recorded) if !is_changed => recorded,
+                Ok(_) | Err(_) => return Err(broken(&entry.raw.subject)),
+            };
+            let aggregate = &recorded.subject.aggregate;
+            if workspace.is_some_and(|named| named != aggregate.workspace()) {
+                continue;
+            }
+            let begin = || (aggregate.clone(), Execution::default());
+            let (known, history) = found.get_or_insert_with(begin);
+            if known != aggregate {
+                return Err(Failure::Usage(format!(
+                    "workspaces `{}` and `{}` both have an execution with this ID: specify one with `--workspace`",
+                    known.workspace(),
+                    aggregate.workspace()
+                )));
+            }
+            let head = history.events.last().map(Recorded::head);
+            let is_next = recorded.version() == head.map_or(1, |head| head.version + 1)
+                && recorded.attributes.prev_hash == head.map(|head| head.hash);
+            if !is_next {
+                return Err(broken(&entry.raw.subject));
+            }
+            history.last = Some(entry.position);
+            history.events.push(recorded);
+        }
+        let Some((_, history)) = found else {
+            let of = workspace.map_or_else(String::new, |it| format!(" in workspace `{it}`"));
+            return Err(Failure::Unsuccessful(format!(
+                "the file does not contain execution {execution}{of}"
+            )));
+        };
+        Ok(Execution {
+            activations,
+            ..history
+        })
+    }
+}
+
+fn broken(subject: &str) -> Failure {
+    let subject = terminal::screen::plain(subject);
+    Failure::Unsuccessful(format!(
+        "the execution's history is broken at `{subject}`: run `replay --from` or `evidence verify` to see \
+         what was modified"
+    ))
+}
+
+fn neither(path: &Path) -> Failure {
+    Failure::Usage(format!(
+        "`{}` is not the output of `events export` or `evidence get`",
+        path.display()
+    ))
+}
+
+fn unusable(error: FileError) -> Failure {
+    Failure::Undecided(Box::new(error))
+}

@@ -1,0 +1,99 @@
+//! Typed shortcuts for the operations that several commands call.
+
+use contracts::{
+    bundle::Bundle,
+    canonical::Digest,
+    ids::{ExecutionId, SkillKey, SkillVersion},
+    manifest::SkillManifest,
+    operations::{execution, policy, skill, trace},
+    position::Positions,
+    registry::OperationName,
+};
+
+use crate::{api::Api, failure::Failure};
+
+/// Fetches an execution, reflecting the log up to at least `at_least`.
+pub async fn execution(
+    api: &Api,
+    execution_id: ExecutionId,
+    at_least: Option<Positions>,
+) -> Result<execution::GetOutput, Failure> {
+    let input = execution::GetInput {
+        execution_id,
+        include_payloads: None,
+        at_least,
+    };
+    api.ask(OperationName::ExecutionGet, &input).await
+}
+
+pub async fn policy(
+    api: &Api,
+    hash: Option<Digest>,
+    at_least: Option<Positions>,
+) -> Result<policy::GetOutput, Failure> {
+    let input = policy::GetInput { hash, at_least };
+    api.ask(OperationName::PolicyGet, &input).await
+}
+
+pub async fn activate_policy(api: &Api, bundle: Bundle) -> Result<policy::ActivateOutput, Failure> {
+    let input = policy::ActivateInput {
+        bundle,
+        activated_by: None,
+    };
+    api.ask(OperationName::PolicyActivate, &input).await
+}
+
+pub fn skill_identity(manifest: &SkillManifest) -> Result<(SkillKey, SkillVersion), Failure> {
+    let malformed = |error| {
+        Failure::Usage(format!(
+            "invalid skill key or version in the manifest: {error}"
+        ))
+    };
+    Ok((
+        manifest.skill.key.parse().map_err(malformed)?,
+        manifest.skill.version.parse().map_err(malformed)?,
+    ))
+}
+
+pub async fn install_skill(
+    api: &Api,
+    manifest: SkillManifest,
+    artifact_digest: String,
+) -> Result<skill::InstallOutput, Failure> {
+    request_install(api, manifest, artifact_digest, None).await
+}
+
+pub async fn request_install(
+    api: &Api,
+    manifest: SkillManifest,
+    artifact_digest: String,
+    lowering_reason: Option<String>,
+) -> Result<skill::InstallOutput, Failure> {
+    let (skill_key, version) = skill_identity(&manifest)?;
+    let input = skill::InstallInput {
+        skill_key,
+        version,
+        artifact_digest,
+        manifest,
+        metadata: None,
+        lowering_reason,
+    };
+    api.ask(OperationName::SkillInstall, &input).await
+}
+
+pub async fn trace(
+    api: &Api,
+    execution_id: ExecutionId,
+    include_payloads: bool,
+    at_least: Option<Positions>,
+) -> Result<trace::GetOutput, Failure> {
+    let input = trace::GetInput {
+        execution_id,
+        include_payloads: include_payloads.then_some(true),
+        step_id: None,
+        after: None,
+        limit: None,
+        at_least,
+    };
+    api.ask(OperationName::TraceGet, &input).await
+}

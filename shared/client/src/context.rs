@@ -1,0 +1,200 @@
+//! The context file written by `up`. It holds a control plane's addresses and the identities to use with it.
+
+pub mod kept;
+
+use std::{
+    collections::BTreeMap,
+    path::{self, Path, PathBuf},
+};
+
+use contracts::ids::{PrincipalId, WorkspaceId};
+use journal::jetstream::BrokerTls;
+use serde::{Deserialize, Serialize};
+
+use crate::{failure::Failure, secrets::write_private};
+
+/// The context file used when none is specified.
+pub const DEFAULT_FILE: &str = ".control-plane/context.json";
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", expecting = "an object")]
+pub struct Context {
+    /// The base URL for commands and queries.
+    pub url: String,
+    /// The base URL for queries, if it differs from `url`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queries_url: Option<String>,
+    /// The broker URL. Empty for an HTTP-only context.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub nats_url: String,
+    /// CA certificates (PEM) for `https:` URLs. Defaults to the system's trusted CAs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_file: Option<PathBuf>,
+    /// A client certificate (PEM), for an ingress that requires one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cert_file: Option<PathBuf>,
+    /// The private key of the client certificate, if `cert_file` does not contain it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_file: Option<PathBuf>,
+    /// Certificates for a `tls:` broker URL.
+    #[serde(default, skip_serializing_if = "NatsTls::is_default")]
+    pub nats_tls: NatsTls,
+    pub workspace: WorkspaceId,
+    /// The number of streams that executions are partitioned across.
+    pub streams: u8,
+    /// Identities by name: `submitter`, `approver`, `admin`.
+    pub identities: BTreeMap<String, Identity>,
+    /// The broker user that may read the log. Absent if the broker has no users.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reader: Option<BrokerUser>,
+    /// The broker user of workers that serve the workspace's skills. Absent if the broker has no
+    /// such user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worker: Option<BrokerUser>,
+    /// The public key that verifies log checkpoints. Absent if the log is managed externally.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checkpoint_key: Option<String>,
+    /// The directory of the publishers' private keys, `<publisher>.pem`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<PathBuf>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Identity {
+    pub id: PrincipalId,
+    pub token: String,
+    /// The identity's user on NATS. Absent if the broker has no such user.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub broker: Option<BrokerUser>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BrokerUser {
+    pub user: String,
+    pub password_file: PathBuf,
+}
+
+/// PEM files for TLS connections to the broker.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, clap::Args)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct NatsTls {
+    /// CA certificates used to verify the broker; defaults to the system's trusted CAs
+    #[arg(long = "nats-ca", value_name = "FILE")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_file: Option<PathBuf>,
+    /// Client certificate, if the broker requires one
+    #[arg(long = "nats-cert", value_name = "FILE", requires = "key_file")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cert_file: Option<PathBuf>,
+    /// Private key of the client certificate
+    #[arg(long = "nats-key", value_name = "FILE", requires = "cert_file")]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_file: Option<PathBuf>,
+}
+
+impl NatsTls {
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Returns the command-line options that pass these files to another command.
+    pub fn words(&self) -> Vec<String> {
+        let files = [
+            ("--nats-ca", &self.ca_file),
+            ("--nats-cert", &self.cert_file),
+            ("--nats-key", &self.key_file),
+        ];
+        let named = files.into_iter().filter_map(|(name, file)| {
+            let file = file.as_ref()?;
+            Some(format!("{name}={}", file.display()))
+        });
+        named.collect()
+    }
+
+    pub fn absolute(&self) -> Result<Self, Failure> {
+        Ok(Self {
+            ca_file: absolute(self.ca_file.as_deref())?,
+            cert_file: absolute(self.cert_file.as_deref())?,
+            key_file: absolute(self.key_file.as_deref())?,
+        })
+    }
+
+    pub fn options(&self) -> Result<BrokerTls, Failure> {
+        let client = match (&self.cert_file, &self.key_file) {
+            (None, None) => None,
+            (Some(cert), Some(key)) => Some((cert.clone(), key.clone())),
+            (Some(_), None) | (None, Some(_)) => {
+                return Err(Failure::Usage(
+                    "`natsTls` in the context must specify both a certificate and a key, or neither".to_owned(),
+                ));
+            }
+        };
+        Ok(BrokerTls {
+            ca_file: self.ca_file.clone(),
+            client,
+        })
+    }
+}
+
+impl Context {
+    /// Returns the TLS settings for HTTPS.
+    pub fn tls(&self) -> outbound::Tls {
+        outbound::Tls {
+            ca_file: self.ca_file.clone(),
+            certificate_file: self.cert_file.clone(),
+            key_file: self.key_file.clone(),
+        }
+    }
+
+    pub fn read(path: &Path) -> Result<Self, Failure> {
+        let document = contracts::canonical::reading::file::read(path).map_err(|source| {
+            Failure::unreachable(
+                format!("cannot read the context `{}`", path.display()),
+                format!(
+                    "{source}\nstart a control plane with `controlplane up`, or specify a context with `--context`"
+                ),
+            )
+        })?;
+        serde_json::from_str(&document.json).map_err(|error| {
+            Failure::Usage(format!(
+                "invalid context file `{}` ({error}): `controlplane up` rewrites it on startup",
+                path.display()
+            ))
+        })
+    }
+
+    pub fn write(&self, path: &Path) -> anyhow::Result<()> {
+        write_private(path, &serde_json::to_vec_pretty(self)?)?;
+        Ok(())
+    }
+
+    /// Selects the identity to use: the one specified, the only one in the context, or the command's default.
+    pub fn asking(&self, named: Option<&str>, usually: &str) -> Result<&Identity, Failure> {
+        match (named, self.identities.len()) {
+            (None, 1) => self.identities.values().next(),
+            (_, _) => None,
+        }
+        .map_or_else(|| self.identity(named.unwrap_or(usually)), Ok)
+    }
+
+    pub fn identity(&self, name: &str) -> Result<&Identity, Failure> {
+        self.identities.get(name).ok_or_else(|| {
+            let known: Vec<_> = self.identities.keys().map(String::as_str).collect();
+            Failure::Usage(match known.as_slice() {
+                [] => format!("identity `{name}` not found: the context has no identities"),
+                known => format!(
+                    "identity `{name}` not found in the context: use one of {}",
+                    known.join(", ")
+                ),
+            })
+        })
+    }
+}
+
+/// Makes a path absolute, since the context may be read from another directory.
+pub fn absolute(file: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
+    let file = file.map(path::absolute).transpose();
+    file.map_err(|error| Failure::Usage(format!("invalid file path: {error}")))
+}

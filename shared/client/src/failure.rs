@@ -1,0 +1,166 @@
+//! The ways a command can fail, and their exit codes.
+
+use std::{error::Error, process::ExitCode};
+
+use contracts::{plan::Finding, problem::Code, wording::plain};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+/// The meaning of the exit codes, for `--help`.
+pub const EXIT_CODES: &str = "\
+Exit codes:
+  0  success
+  1  the request was rejected or failed, or differences were found
+  2  invalid usage, or the result could not be determined
+  3  the control plane is unreachable";
+
+#[derive(Debug, thiserror::Error)]
+pub enum Failure {
+    #[error("{}", .0.title)]
+    Refused(Box<Refusal>),
+    /// The command did not achieve the requested result. Any details have already been printed.
+    #[error("{0}")]
+    Unsuccessful(String),
+    #[error("{0}")]
+    Usage(String),
+    #[error("{what}")]
+    Unreachable {
+        what: String,
+        #[source]
+        source: Box<dyn Error + Send + Sync>,
+    },
+    /// The command could not determine a result.
+    #[error("{0}")]
+    Undecided(#[source] Box<dyn Error + Send + Sync>),
+    #[error("interrupted")]
+    Interrupted,
+    #[error(transparent)]
+    Other(#[from] anyhow::Error),
+}
+
+/// An error response from the server. More lenient than `contracts::problem::Problem`, because a newer server may
+/// send codes that this build does not recognize.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Refusal {
+    pub title: String,
+    pub status: u16,
+    pub detail: String,
+    pub code: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace_id: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Finding>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<String>,
+}
+
+impl Failure {
+    pub fn unreachable(
+        what: impl Into<String>,
+        source: impl Into<Box<dyn Error + Send + Sync>>,
+    ) -> Self {
+        Self::Unreachable {
+            what: what.into(),
+            source: source.into(),
+        }
+    }
+
+    pub fn exit_code(&self) -> ExitCode {
+        ExitCode::from(match self {
+            Self::Refused(_) | Self::Unsuccessful(_) | Self::Interrupted | Self::Other(_) => 1,
+            Self::Usage(_) | Self::Undecided(_) => 2,
+            Self::Unreachable { .. } => 3,
+        })
+    }
+
+    /// Returns true if the request may have taken effect despite the failure.
+    pub fn may_be_done(&self) -> bool {
+        match self {
+            Self::Unreachable { .. } => true,
+            Self::Refused(refusal) => refusal.status >= 500,
+            Self::Unsuccessful(_)
+            | Self::Usage(_)
+            | Self::Undecided(_)
+            | Self::Interrupted
+            | Self::Other(_) => false,
+        }
+    }
+
+    /// The message, followed by those of its causes.
+    pub fn chain(&self) -> String {
+        let mut text = self.to_string();
+        let mut source = match self {
+            // This variant is transparent, so its source chain starts one level down.
+            Self::Other(error) => error.source(),
+            Self::Undecided(error) => error.source(),
+            Self::Refused(_)
+            | Self::Unsuccessful(_)
+            | Self::Usage(_)
+            | Self::Unreachable { .. }
+            | Self::Interrupted => self.source(),
+        };
+        while let Some(cause) = source {
+            let cause_text = cause.to_string();
+            if !text.ends_with(&cause_text) {
+                text.push_str(": ");
+                text.push_str(&cause_text);
+            }
+            source = cause.source();
+        }
+        text
+    }
+
+    pub fn to_json(&self) -> serde_json::Value {
+        match self {
+            Self::Refused(refusal) => json!({ "error": refusal.title, "problem": refusal }),
+            Self::Unsuccessful(_)
+            | Self::Usage(_)
+            | Self::Undecided(_)
+            | Self::Unreachable { .. }
+            | Self::Interrupted
+            | Self::Other(_) => json!({ "error": self.chain() }),
+        }
+    }
+}
+
+impl Refusal {
+    /// Formats the detail, each finding and the advice on separate lines.
+    pub fn explained(&self) -> String {
+        let mut lines = vec![format!("  {} ({})", plain(&self.detail), plain(&self.code))];
+        // Skip findings about the whole input, such as a missing signature, that the detail already includes.
+        let is_said = |finding: &Finding| {
+            finding.path.is_empty() && self.detail.contains(finding.message.as_str())
+        };
+        let unsaid = self.findings.iter().filter(|finding| !is_said(finding));
+        lines.extend(found(unsaid).map(|line| format!("  {line}")));
+        let advice = self.code.parse::<Code>().ok().map(Code::advice);
+        // The advice for invalid input refers to the findings, so omit it when there are none.
+        let lacks_findings = self.code == Code::InvalidInput.as_str() && self.findings.is_empty();
+        if let Some(advice) = advice.filter(|advice| *advice != self.detail && !lacks_findings) {
+            lines.push(format!("  {advice}"));
+        }
+        if let Some(trace) = &self.trace_id {
+            lines.push(format!("  trace {}", plain(trace)));
+        }
+        lines.push(String::new());
+        lines.join("\n")
+    }
+}
+
+/// Formats one finding per line, with the paths aligned in a column.
+pub fn found<'a>(
+    findings: impl Iterator<Item = &'a Finding> + Clone,
+) -> impl Iterator<Item = String> {
+    let width = findings.clone().map(|finding| finding.path.chars().count());
+    let width = width.max().unwrap_or(0);
+    findings.map(move |finding| {
+        let Finding {
+            path,
+            code,
+            message,
+        } = finding;
+        let line = plain(&format!("{path:width$}  {code}: {message}"));
+        line.trim_start().to_owned()
+    })
+}

@@ -1,0 +1,16 @@
+//! A client of the control plane's public API, as used by the CLI, the MCP server and the benchmark.
+//!
+//! * [`api`]: operations over HTTP or NATS; [`calls`]: typed shortcuts for common ones
+//! * [`feed`]: live event feeds
+//! * [`votes`]: finds the step that awaits approval, and votes on it
+//! * [`context`]: the address of a control plane and the credentials for it
+//! * [`secrets`]: random secrets and files that only their owner can read
+//! * [`failure`]: errors and their exit codes
+
+pub mod api;
+pub mod calls;
+pub mod context;
+pub mod failure;
+pub mod feed;
+pub mod secrets;
+pub mod votes;

@@ -1,0 +1,219 @@
+//! Finds the step that awaits approval, and submits a vote that is bound to the inputs the approver saw.
+
+use contracts::{
+    canonical::Digest,
+    event::EventName,
+    facts::{StepFacts, is_digest_of},
+    ids::{ExecutionId, StepId},
+    operations::{
+        execution::{
+            ApproveInput, ApproveOutput, ExecutionRecord, GetOutput, OpenApproval, RejectInput,
+            RejectOutput, StepSummary,
+        },
+        trace::TraceEntry,
+    },
+    position::Positions,
+    problem::Code,
+    registry::OperationName,
+};
+use domain::binding::{self, Forms};
+use host::clock::Ambient as _;
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::{api::Api, calls, failure::Failure};
+
+/// Returns the steps that are pending approval.
+pub fn open_approvals(steps: &[StepSummary]) -> impl Iterator<Item = (&StepId, &OpenApproval)> {
+    steps
+        .iter()
+        .filter_map(|step| Some((&step.id, step.approval.as_ref()?)))
+}
+
+/// A step that is pending approval, with everything shown to the approver.
+pub struct Ballot {
+    pub record: ExecutionRecord,
+    pub step: StepSummary,
+    pub approval: OpenApproval,
+    /// The log position at which the step was pending.
+    pub position: Option<Positions>,
+    /// Absent if the credential is not allowed to see the inputs.
+    pub seen: Option<Seen>,
+}
+
+/// Step details that are available only from the execution's trace.
+pub struct Seen {
+    pub inputs: Value,
+    /// The facts that the skill declares about the step, such as its effect. Absent if no verdict includes them.
+    pub facts: Option<StepFacts>,
+}
+
+/// Finds the step that is pending approval and builds its ballot.
+pub async fn find(
+    api: &Api,
+    execution: ExecutionId,
+    step: Option<&StepId>,
+    at_least: Option<Positions>,
+) -> Result<Ballot, Failure> {
+    let found = calls::execution(api, execution, at_least.clone()).await?;
+    let steps = found.execution.steps.as_deref().unwrap_or_default();
+    let waiting: Vec<StepId> = open_approvals(steps).map(|(id, _)| id.clone()).collect();
+    let wanted = match (step, waiting.as_slice()) {
+        (Some(step), _) => step.clone(),
+        (None, [only]) => only.clone(),
+        (None, []) => {
+            if found.execution.held.is_some() {
+                let message = "no step is pending approval: the execution is on hold, and voting starts only after `hold \
+                 lift`; to stop an approved step, cancel the execution";
+                return Err(Failure::Unsuccessful(message.to_owned()));
+            }
+            let cause = found
+                .execution
+                .failure
+                .as_ref()
+                .and_then(|it| it.message.as_deref());
+            let cause = cause.map_or_else(String::new, |it| {
+                format!(" ({})", contracts::wording::plain(it))
+            });
+            return Err(Failure::Unsuccessful(format!(
+                "no step is pending approval: the execution is {}{cause}",
+                found.execution.status
+            )));
+        }
+        (None, several) => {
+            let names: Vec<_> = several.iter().map(StepId::as_str).collect();
+            return Err(Failure::Usage(format!(
+                "several steps are pending approval: specify one of {}, or use `--all` to approve them together",
+                names.join(", ")
+            )));
+        }
+    };
+    let entries = readable_entries(api, execution, at_least).await?;
+    ballot(&found, entries.as_deref(), &wanted)
+}
+
+/// Fetches an execution's trace with payloads. Returns `None` if the credential is not allowed to see them.
+pub async fn readable_entries(
+    api: &Api,
+    execution: ExecutionId,
+    at_least: Option<Positions>,
+) -> Result<Option<Vec<TraceEntry>>, Failure> {
+    match calls::trace(api, execution, true, at_least).await {
+        Ok(output) => Ok(Some(output.entries)),
+        Err(Failure::Refused(refusal)) if refusal.code == Code::Forbidden.as_str() => Ok(None),
+        Err(failure) => Err(failure),
+    }
+}
+
+/// Returns the ballot for a step. Fails if the step is not pending approval.
+pub fn ballot(
+    found: &GetOutput,
+    entries: Option<&[TraceEntry]>,
+    wanted: &StepId,
+) -> Result<Ballot, Failure> {
+    let mut steps = found.execution.steps.iter().flatten();
+    let Some(step) = steps.find(|step| step.id == *wanted) else {
+        return Err(Failure::Unsuccessful(format!(
+            "the plan has no step `{wanted}`"
+        )));
+    };
+    let Some(approval) = step.approval.clone() else {
+        return Err(Failure::Unsuccessful(format!(
+            "step `{wanted}` is not pending approval: it is {}",
+            step.status.as_str()
+        )));
+    };
+    let seen = entries.map(|entries| seen_in(entries, wanted, &approval.inputs_digest));
+    Ok(Ballot {
+        record: found.execution.clone(),
+        step: step.clone(),
+        approval,
+        position: found.position.clone(),
+        seen: seen.transpose()?,
+    })
+}
+
+pub async fn cast_for(
+    api: &Api,
+    ballot: &Ballot,
+    note: Option<String>,
+) -> Result<ApproveOutput, Failure> {
+    let input = ApproveInput {
+        execution_id: ballot.record.execution_id,
+        step_id: ballot.step.id.clone(),
+        approved_by: api.principal.clone(),
+        note,
+        plan_hash: Some(ballot.approval.plan_hash),
+        inputs_digest: Some(ballot.approval.inputs_digest),
+        block_id: Some(ballot.approval.block_id),
+    };
+    api.ask(OperationName::ExecutionApprove, &input).await
+}
+
+pub async fn cast_against(
+    api: &Api,
+    ballot: &Ballot,
+    reason: String,
+) -> Result<RejectOutput, Failure> {
+    let input = RejectInput {
+        execution_id: ballot.record.execution_id,
+        step_id: ballot.step.id.clone(),
+        rejected_by: api.principal.clone(),
+        reason,
+        plan_hash: Some(ballot.approval.plan_hash),
+        inputs_digest: Some(ballot.approval.inputs_digest),
+        block_id: Some(ballot.approval.block_id),
+    };
+    api.ask(OperationName::ExecutionReject, &input).await
+}
+
+/// Finds the inputs that the vote applies to, in the step's latest proposal or else in the plan. They are matched
+/// by digest, so that no other inputs can be shown.
+pub fn seen_in(entries: &[TraceEntry], step: &StepId, digest: &Digest) -> Result<Seen, Failure> {
+    let mut candidates = entries
+        .iter()
+        .rev()
+        .filter_map(|entry| inputs_in(entry, step));
+    let Some(inputs) = candidates.find(|inputs| is_digest_of(digest, inputs)) else {
+        return Err(Failure::Unsuccessful(format!(
+            "the trace of `{step}` has no inputs with the digest {digest}, so they cannot be reviewed and \
+             no vote was cast: use `execution cancel` to end the run"
+        )));
+    };
+    let facts = entries
+        .iter()
+        .rev()
+        .find_map(|entry| facts_in(entry, step))
+        .and_then(|facts| StepFacts::deserialize(facts).ok());
+    Ok(Seen { inputs, facts })
+}
+
+/// Extracts a step's facts from a trace entry that holds a step verdict or a plan verdict.
+pub fn facts_in<'a>(entry: &'a TraceEntry, step: &StepId) -> Option<&'a Value> {
+    let facts = entry.payload.as_ref()?.get("facts")?;
+    let name = EventName::parse(entry.event.as_deref()?)?;
+    if name == EventName::StepJudged && entry.step_id.as_ref() == Some(step) {
+        return Some(facts);
+    }
+    if name == EventName::PlanVerified {
+        return facts.get("steps")?.get(step.as_str());
+    }
+    None
+}
+
+pub fn inputs_in(entry: &TraceEntry, step: &StepId) -> Option<Value> {
+    let payload = entry.payload.as_ref()?;
+    let name = EventName::parse(entry.event.as_deref()?)?;
+    if name == EventName::StepProposed && entry.step_id.as_ref() == Some(step) {
+        return payload.get("inputs").cloned();
+    }
+    if name == EventName::PlanCompiled {
+        let steps = payload.get("plan")?.get("steps")?.as_array()?;
+        let id = Some(step.as_str());
+        let found = steps
+            .iter()
+            .find(|step| step.get("id").and_then(Value::as_str) == id);
+        return Some(binding::known_part(Forms::All, found?.get("with")?));
+    }
+    None
+}

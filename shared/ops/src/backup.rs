@@ -1,0 +1,293 @@
+//! `backup`: writes all of a control plane's broker data to files while it is running. [`restore`] creates a
+//! control plane from those files.
+//!
+//! A backup contains the log, the catalog of skills and policies, the archive, large payloads, timers, and queued
+//! intents. It does not contain passwords, tokens, keys, the list of principals, or service settings.
+
+pub mod executions;
+pub mod restore;
+pub mod schedules;
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, DirBuilder, File},
+    io::{self, Read as _},
+    os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
+    path::{Path, PathBuf},
+};
+
+use client::{failure::Failure, secrets::write_private};
+use contracts::{canonical::Digest, ids::WorkspaceId, time::Timestamp};
+use futures::future::try_join_all;
+use host::clock::{Ambient as _, System};
+use journal::{
+    archive::LIVE_AGE_MIN,
+    jetstream::{ConnectOptions, Consumer, Keeper, Snapshot, SnapshotError, Stage},
+    layout::StreamCount,
+};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use tokio::time::Instant;
+
+use crate::log::refused;
+
+/// The file that describes the backup. It is written last, so a backup without it is incomplete.
+const DOCUMENT: &str = "backup.json";
+
+/// The backup format version. Increment it for any change that older releases would misread.
+const FORMAT: u32 = 1;
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Backup {
+    format: u32,
+    /// The backup contains everything stored before this time.
+    pub taken_at: Timestamp,
+    /// The version of the CLI that created the backup.
+    version: String,
+    broker_version: String,
+    /// The context's workspace. Absent if the broker was specified without a context.
+    pub workspace: Option<WorkspaceId>,
+    /// The number of streams that executions are partitioned across.
+    streams: u8,
+    pub files: Vec<Kept>,
+}
+
+/// The snapshot file of one stream.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Kept {
+    pub bytes: u64,
+    sha256: Digest,
+    #[serde(flatten)]
+    snapshot: Snapshot,
+}
+
+fn prepare(directory: &Path) -> Result<(), Failure> {
+    let made = DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(directory);
+    let entries = made.and_then(|()| fs::read_dir(directory));
+    let mut entries = entries.map_err(|error| unwritten(directory, &error))?;
+    if entries.next().is_some() {
+        return Err(Failure::Usage(format!(
+            "`{}` is not empty: specify a new directory for each backup",
+            directory.display()
+        )));
+    }
+    Ok(())
+}
+
+/// Removes the files of a failed backup so that the directory can be reused.
+fn clear(directory: &Path) {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    for entry in entries {
+        let _ = fs::remove_file(entry.path());
+    }
+}
+
+fn unwritten(path: &Path, error: &io::Error) -> Failure {
+    Failure::Unsuccessful(format!(
+        "cannot write `{}`: {error}\nspecify a writable directory with enough free space",
+        path.display()
+    ))
+}
+
+/// Writes each stream to its own file. Also returns the broker version.
+async fn take(keeper: &Keeper, directory: &Path) -> Result<(String, Vec<Kept>), Failure> {
+    let version = keeper.version().map_err(unkept)?;
+    let names = keeper.streams().await.map_err(unkept)?;
+    if names.is_empty() {
+        return Err(Failure::Unsuccessful(
+            "the broker has no event log: run `controlplane install` to create one".to_owned(),
+        ));
+    }
+    let mut consumers = BTreeMap::new();
+    let mut stages: BTreeMap<Stage, Vec<String>> = BTreeMap::new();
+    for name in names {
+        let stage = Stage::of(&name);
+        if matches!(stage, Stage::Log | Stage::Catalogue) {
+            let found = keeper.consumers(&name).await.map_err(unkept)?;
+            consumers.insert(name.clone(), found);
+        }
+        stages.entry(stage).or_default().push(name);
+    }
+    let mut files = Vec::new();
+    let mut log_begun = Instant::now();
+    for (stage, names) in stages {
+        match stage {
+            Stage::Log => log_begun = Instant::now(),
+            // Events younger than `LIVE_AGE_MIN` are never archived, so within that time the archive cannot gain
+            // events that the log snapshot lacks.
+            Stage::Archive if log_begun.elapsed() >= LIVE_AGE_MIN => {
+                return Err(Failure::Unsuccessful(format!(
+                    "backing up the live log took over {} minutes, so it may be inconsistent with the \
+                     archive: use a faster disk or one closer to the broker",
+                    LIVE_AGE_MIN.as_secs() / 60
+                )));
+            }
+            Stage::Inboxes
+            | Stage::Waiting
+            | Stage::Archive
+            | Stage::Catalogue
+            | Stage::Objects => {}
+        }
+        let taken = names.into_iter().map(|name| {
+            let consumers = consumers.remove(&name).unwrap_or_default();
+            one(keeper, directory, name, consumers)
+        });
+        files.extend(try_join_all(taken).await?);
+    }
+    Ok((version, files))
+}
+
+async fn one(
+    keeper: &Keeper,
+    directory: &Path,
+    stream: String,
+    consumers: Vec<Consumer>,
+) -> Result<Kept, Failure> {
+    let path = file(directory, &stream);
+    let failed = |error: io::Error| unwritten(&path, &error);
+    let output = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(&path);
+    let mut output = tokio::fs::File::from_std(output.map_err(failed)?);
+    let taken = keeper.take(&stream, consumers, &mut output).await;
+    let snapshot = taken.map_err(|error| match error {
+        SnapshotError::File(error) => failed(error),
+        other @ (SnapshotError::TooOld { .. }
+        | SnapshotError::NoRoom { .. }
+        | SnapshotError::Broker { .. }) => unkept(other),
+    })?;
+    output.sync_all().await.map_err(failed)?;
+    let (sha256, bytes) = digest(&path).await?;
+    Ok(Kept {
+        bytes,
+        sha256,
+        snapshot,
+    })
+}
+
+fn unkept(error: SnapshotError) -> Failure {
+    Failure::Other(anyhow::Error::new(error))
+}
+
+/// Returns the path of a stream's snapshot file.
+fn file(directory: &Path, stream: &str) -> PathBuf {
+    directory.join(format!("{stream}.snapshot"))
+}
+
+/// Returns the digest and size of a file.
+async fn digest(path: &Path) -> Result<(Digest, u64), Failure> {
+    let reading = path.to_owned();
+    let read = tokio::task::spawn_blocking(move || -> io::Result<(Digest, u64)> {
+        let mut file = File::open(reading)?;
+        let (mut digest, mut bytes) = (Sha256::new(), 0);
+        let mut piece = vec![0; 1 << 20];
+        loop {
+            let length = file.read(&mut piece)?;
+            if length == 0 {
+                return Ok((Digest::from_bytes(digest.finalize().into()), bytes));
+            }
+            digest.update(piece.get(..length).unwrap_or_default());
+            bytes += length as u64;
+        }
+    });
+    let read = read.await.map_err(anyhow::Error::new)?;
+    read.map_err(|error| {
+        Failure::Unsuccessful(format!(
+            "cannot read `{}`: {error}: use another copy of the backup",
+            path.display()
+        ))
+    })
+}
+
+impl Backup {
+    /// Writes a backup into a new or empty directory. A failed backup leaves the directory empty.
+    pub async fn create(
+        options: &ConnectOptions,
+        directory: &Path,
+        workspace: Option<WorkspaceId>,
+    ) -> Result<Self, Failure> {
+        prepare(directory)?;
+        let keeper = Keeper::open(options).await.map_err(refused)?;
+        let taken_at = System.now();
+        let written = match take(&keeper, directory).await {
+            Ok((broker_version, files)) => {
+                let of_log = |kept: &&Kept| Stage::of(&kept.snapshot.stream) == Stage::Log;
+                let backup = Backup {
+                    format: FORMAT,
+                    taken_at,
+                    version: env!("CARGO_PKG_VERSION").to_owned(),
+                    broker_version,
+                    workspace,
+                    streams: u8::try_from(files.iter().filter(of_log).count()).unwrap_or(u8::MAX),
+                    files,
+                };
+                backup.write(directory).map(|()| backup)
+            }
+            Err(failure) => Err(failure),
+        };
+        keeper.close().await;
+        written.inspect_err(|_| clear(directory))
+    }
+
+    fn write(&self, directory: &Path) -> Result<(), Failure> {
+        let path = directory.join(DOCUMENT);
+        let bytes = serde_json::to_vec_pretty(self).map_err(anyhow::Error::new)?;
+        write_private(&path, &bytes).map_err(|error| unwritten(&path, &error))?;
+        // Sync the directory to make the file names durable.
+        let synced = File::open(directory).and_then(|directory| directory.sync_all());
+        synced.map_err(|error| unwritten(directory, &error))
+    }
+
+    /// Reads the backup description and verifies the size and digest of every file.
+    pub async fn read(directory: &Path) -> Result<Self, Failure> {
+        #[derive(Deserialize)]
+        struct Made {
+            format: u32,
+        }
+        let path = directory.join(DOCUMENT);
+        let bytes = fs::read(&path).map_err(|error| {
+            Failure::Usage(format!(
+                "cannot read `{}` ({error}): the directory is not a backup, or the backup is incomplete; \
+                 use another backup",
+                path.display()
+            ))
+        })?;
+        let unfit = |error: serde_json::Error| {
+            Failure::Unsuccessful(format!(
+                "`{}` is corrupt ({error}): use another copy of the backup",
+                path.display()
+            ))
+        };
+        let made: Made = serde_json::from_slice(&bytes).map_err(unfit)?;
+        if made.format > FORMAT {
+            return Err(Failure::Unsuccessful(
+                "the backup was created by a newer version of `controlplane`: restore it with that version"
+                    .to_owned(),
+            ));
+        }
+        let backup: Self = serde_json::from_slice(&bytes).map_err(unfit)?;
+        for kept in &backup.files {
+            let stream = &kept.snapshot.stream;
+            let file = file(directory, stream);
+            let is_whole =
+                kept.snapshot.is_ours() && digest(&file).await? == (kept.sha256, kept.bytes);
+            if !is_whole {
+                return Err(Failure::Unsuccessful(format!(
+                    "`{}` is corrupt: use another copy of the backup",
+                    file.display()
+                )));
+            }
+        }
+        Ok(backup)
+    }
+
+    pub fn stream_count(&self) -> Result<StreamCount, Failure> {
+        StreamCount::try_new(self.streams).map_err(|error| Failure::Usage(error.to_string()))
+    }
+}

@@ -1,0 +1,142 @@
+//! Resumes the executions that were unfinished at backup time, or cancels them before any service sees them.
+//!
+//! A service handles a message by storing the resulting events, arming the next timer, and then removing the
+//! message. If that happens while the timers are being backed up, the backup may contain neither the message nor
+//! the timer. Each resumed execution is therefore woken once, so that it arms its own timers again.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use client::failure::Failure;
+use contracts::{
+    event::Service,
+    facts::{Actor, ActorType},
+    ids::ExecutionId,
+    plan::Status,
+    record::{Cause, seal},
+    subject::AggregateId,
+    time::Timestamp,
+};
+use domain::execution::{Execution, intake};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use host::{
+    aggregate::{Aggregate as _, load},
+    clock::{Ambient as _, System},
+};
+use journal::{Journal, timer::Timer};
+use replay::report::Unfinished;
+
+use crate::broker::Known;
+
+/// The number of executions processed concurrently. Most of the time is spent waiting for the broker.
+const AT_ONCE: usize = 64;
+
+/// Wakes every service that may have pending work for an unfinished execution.
+pub async fn wake(broker: &Known, unfinished: &[Unfinished]) -> Result<(), Failure> {
+    let now = System.now();
+    for service in [Service::Planner, Service::Verifier, Service::Executor] {
+        let journal = crate::log::connect(&broker.needed(service.as_str())?).await?;
+        let woken = unfinished.iter().filter(|it| concerns(service, &it.status));
+        let armed = stream::iter(woken)
+            .map(|it| arm(&journal, service, it, now))
+            .buffer_unordered(AT_ONCE)
+            .try_collect::<()>();
+        let armed = armed.await;
+        journal.close().await;
+        armed?;
+    }
+    Ok(())
+}
+
+/// Returns true if the service may have work to do for an execution with this status.
+fn concerns(service: Service, status: &str) -> bool {
+    let is_one_of = |these: &[Status]| these.iter().any(|it| it.to_string() == status);
+    let unplanned = [Status::Received, Status::AwaitingDraft, Status::Drafted];
+    match service {
+        Service::Planner => is_one_of(&unplanned),
+        Service::Verifier => is_one_of(&[Status::Compiled, Status::Running]),
+        Service::Executor => !is_one_of(&unplanned),
+        Service::Intake | Service::Projector | Service::Notifier => false,
+    }
+}
+
+async fn arm(
+    journal: &Arc<dyn Journal>,
+    service: Service,
+    execution: &Unfinished,
+    now: Timestamp,
+) -> Result<(), Failure> {
+    let timer = Timer {
+        service,
+        aggregate: aggregate(execution)?.0,
+        key: "restored".to_owned(),
+        version: execution.version,
+        due: now,
+        after_ms: 0,
+        wake: None,
+        stays: false,
+    };
+    let armed = journal.arm(&timer).await;
+    Ok(armed.map_err(anyhow::Error::new)?)
+}
+
+fn aggregate(execution: &Unfinished) -> Result<(AggregateId, ExecutionId), Failure> {
+    let id = execution.execution.parse().map_err(anyhow::Error::new)?;
+    Ok((AggregateId::execution(execution.workspace.clone(), id), id))
+}
+
+/// Requests cancellation of the executions, as intake does for a caller.
+pub async fn cancel(broker: &Known, unfinished: &[Unfinished]) -> Result<(), Failure> {
+    let by = Actor {
+        kind: ActorType::Service,
+        id: "restore".parse().map_err(anyhow::Error::new)?,
+        grants: BTreeSet::new(),
+        via: None,
+    };
+    let journal = crate::log::connect(&broker.needed(Service::Intake.as_str())?).await?;
+    let cancelled = stream::iter(unfinished)
+        .map(|it| cancel_one(&journal, &by, it))
+        .buffer_unordered(AT_ONCE)
+        .try_collect::<()>();
+    let cancelled = cancelled.await;
+    journal.close().await;
+    cancelled
+}
+
+async fn cancel_one(
+    journal: &Arc<dyn Journal>,
+    by: &Actor,
+    execution: &Unfinished,
+) -> Result<(), Failure> {
+    const REASON: &str = "restored from a backup: activity after the backup is unknown";
+    let (aggregate, id) = aggregate(execution)?;
+    let state = load(journal.as_ref(), &aggregate, execution.version).await;
+    let state: Execution = state.map_err(anyhow::Error::new)?;
+    let now = System.now();
+    let decided =
+        intake::existing(&state, id).and_then(|known| intake::cancel(known, by, Some(REASON), now));
+    let decided = match decided {
+        // The execution is already stopping and cannot resume.
+        Err(intake::Rejection::Ended(_)) => Vec::new(),
+        decided => decided.map_err(anyhow::Error::new)?,
+    };
+    let cause = Cause {
+        id: None,
+        traceparent: state.traceparent().map(str::to_owned),
+        tracestate: state.tracestate().map(str::to_owned),
+    };
+    // Cancellation produces one event, or none if it was already requested.
+    for event in decided.into_iter().take(1) {
+        let sealed = seal(
+            &aggregate,
+            state.head(),
+            event,
+            Service::Intake,
+            &cause,
+            now,
+        );
+        let (envelope, _) = sealed.map_err(anyhow::Error::new)?;
+        let appended = journal.append(&envelope).await;
+        appended.map_err(anyhow::Error::new)?;
+    }
+    Ok(())
+}

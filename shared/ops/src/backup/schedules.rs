@@ -1,0 +1,139 @@
+//! Resumes the schedules of a restored control plane.
+//!
+//! Schedule timers are part of the backup, but a timer may be missing if its message was being handled at that
+//! moment. Each schedule is therefore woken once, so that it arms its own timer again.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use client::failure::Failure;
+use contracts::{
+    event::{Event, Service},
+    events::intake::ScheduleCreated,
+    facts::{Actor, ActorType},
+    position::StreamId,
+    record::{Cause, seal},
+    subject::AggregateId,
+    time::Timestamp,
+};
+use domain::{
+    catalogue::Catalogue,
+    schedule::{self, Definition, Schedule},
+};
+use host::{
+    aggregate::confirmed,
+    catalogue::fold_to,
+    clock::{Ambient as _, System},
+};
+use journal::{Journal, timer::Timer};
+
+use crate::broker::Known;
+
+/// How to handle the runs that were due after the backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Since {
+    /// Catch up on them, using their original ids.
+    Again(Timestamp),
+    /// Skip them, because they may already have run.
+    Never,
+}
+
+/// Resumes all enabled schedules.
+pub async fn go_on(broker: &Known, since: Since) -> Result<(), Failure> {
+    let journal = crate::log::connect(&broker.needed(Service::Intake.as_str())?).await?;
+    let done = each(&journal, since).await;
+    journal.close().await;
+    done
+}
+
+async fn each(journal: &Arc<dyn Journal>, since: Since) -> Result<(), Failure> {
+    let end = journal.last_sequence(StreamId::Catalogue).await;
+    let end = end.map_err(anyhow::Error::new)?;
+    let mut catalogue = Catalogue::empty();
+    let read = fold_to(journal.as_ref(), &mut catalogue, end).await;
+    read.map_err(anyhow::Error::new)?;
+    for (workspace, id) in catalogue.all_schedules() {
+        let aggregate = AggregateId::schedule(workspace.clone(), id);
+        let schedule = confirmed(journal.as_ref(), &aggregate).await;
+        let schedule: Schedule = schedule.map_err(anyhow::Error::new)?;
+        let Some(active) = schedule.active().cloned() else {
+            continue;
+        };
+        match since {
+            Since::Again(instant) => wake(journal, &aggregate, &active, instant).await?,
+            Since::Never => begin_anew(journal, &aggregate, schedule, &active).await?,
+        }
+    }
+    Ok(())
+}
+
+async fn wake(
+    journal: &Arc<dyn Journal>,
+    aggregate: &AggregateId,
+    active: &Definition,
+    since: Timestamp,
+) -> Result<(), Failure> {
+    let timer = Timer {
+        service: Service::Intake,
+        aggregate: aggregate.clone(),
+        key: "restored".to_owned(),
+        version: active.version,
+        due: since,
+        after_ms: 0,
+        wake: None,
+        stays: false,
+    };
+    Ok(journal.arm(&timer).await.map_err(anyhow::Error::new)?)
+}
+
+/// Disables and recreates a schedule, so that its timers in the backup have no effect.
+async fn begin_anew(
+    journal: &Arc<dyn Journal>,
+    aggregate: &AggregateId,
+    schedule: Schedule,
+    active: &Definition,
+) -> Result<(), Failure> {
+    const REASON: &str = "restored from a backup: runs due after the backup are skipped";
+    let by = Actor {
+        kind: ActorType::Service,
+        id: "restore".parse().map_err(anyhow::Error::new)?,
+        grants: BTreeSet::new(),
+        via: None,
+    };
+    let now = System.now();
+    let id = &active.created.schedule_id;
+    let disabled = schedule::disable(&schedule, id, &by, Some(REASON), now);
+    let disabled = disabled.map_err(anyhow::Error::new)?;
+    let schedule = store(journal, aggregate, schedule, disabled, now).await?;
+    let again = ScheduleCreated {
+        created_at: now,
+        ..active.created.as_ref().clone()
+    };
+    let created = schedule::create(&schedule, again, false).map_err(anyhow::Error::new)?;
+    store(journal, aggregate, schedule, created, now).await?;
+    Ok(())
+}
+
+async fn store(
+    journal: &Arc<dyn Journal>,
+    aggregate: &AggregateId,
+    mut schedule: Schedule,
+    events: Vec<Event>,
+    now: Timestamp,
+) -> Result<Schedule, Failure> {
+    for event in events {
+        let (head, cause) = (schedule.head, Cause::default());
+        let sealed = seal(
+            aggregate,
+            head.as_ref(),
+            event,
+            Service::Intake,
+            &cause,
+            now,
+        );
+        let (envelope, recorded) = sealed.map_err(anyhow::Error::new)?;
+        let appended = journal.append(&envelope).await;
+        appended.map_err(anyhow::Error::new)?;
+        schedule = schedule.evolve(&recorded);
+    }
+    Ok(schedule)
+}

@@ -1,0 +1,99 @@
+//! Connection settings for a running broker, including its users' passwords.
+
+use std::{fs, path::PathBuf};
+
+use client::{
+    context::{Context, NatsTls},
+    failure::Failure,
+};
+use journal::{jetstream::ConnectOptions, layout::StreamCount};
+
+use crate::users::Passwords;
+
+/// The command-line options that specify a broker.
+#[derive(Debug, Clone, clap::Args)]
+pub struct Named {
+    /// Broker URL [default: from the context]
+    #[arg(long = "nats-url", value_name = "URL")]
+    url: Option<String>,
+    /// Directory with one password file per broker user, as written by `broker-config` [default: from the context]
+    #[arg(long = "nats-passwords", value_name = "DIR")]
+    passwords: Option<PathBuf>,
+    #[command(flatten)]
+    tls: NatsTls,
+}
+
+/// The resolved connection settings of a broker.
+#[derive(Debug, Clone)]
+pub struct Known {
+    /// Empty if no address is known.
+    pub url: String,
+    pub tls: NatsTls,
+    pub passwords: Option<Passwords>,
+    pub streams: StreamCount,
+}
+
+impl Named {
+    pub fn is_given(&self) -> bool {
+        self.url.is_some()
+    }
+
+    /// Fills in unspecified options from the context.
+    pub fn known(self, context: Option<&Context>) -> Known {
+        let tls = if self.tls.is_default() {
+            context.map_or_else(NatsTls::default, |context| context.nats_tls.clone())
+        } else {
+            self.tls
+        };
+        let kept = context.and_then(|context| context.reader.as_ref()?.password_file.parent());
+        let streams = context.map_or(1, |context| context.streams);
+        Known {
+            url: self
+                .url
+                .or_else(|| Some(context?.nats_url.clone()))
+                .unwrap_or_default(),
+            tls,
+            passwords: self
+                .passwords
+                .or_else(|| kept.map(PathBuf::from))
+                .map(Passwords),
+            streams: StreamCount::try_new(streams).unwrap_or(StreamCount::ONE),
+        }
+    }
+}
+
+impl Known {
+    /// Returns true if connections are encrypted.
+    pub fn is_encrypted(&self) -> bool {
+        !self.url.is_empty() && (self.url.contains("tls://") || !self.tls.is_default())
+    }
+
+    /// Returns a user's connection options, or `None` if there is a password directory but it has no password for
+    /// this user.
+    pub fn options(&self, user: &str) -> Result<Option<ConnectOptions>, Failure> {
+        let options = ConnectOptions::new(&self.url, user)
+            .streams(self.streams)
+            .tls(self.tls.options()?);
+        let Some(passwords) = &self.passwords else {
+            return Ok(Some(options));
+        };
+        // `Passwords::of` would generate a missing password.
+        let password = fs::read_to_string(passwords.file(user)).ok();
+        Ok(password.map(|password| options.credentials(user, password.trim_end())))
+    }
+
+    /// Like [`Self::options`], but fails if the broker URL or the user's password is missing.
+    pub fn needed(&self, user: &str) -> Result<ConnectOptions, Failure> {
+        if self.url.is_empty() {
+            return Err(Failure::Usage(
+                "the context has no broker URL: specify one with `--nats-url`".to_owned(),
+            ));
+        }
+        self.options(user)?.ok_or_else(|| {
+            Failure::Usage(format!(
+                "the password of the broker user `{user}` is required: specify the password directory with \
+                 `--nats-passwords`"
+            ))
+        })
+    }
+}

@@ -1,0 +1,25 @@
+//! `doctor`: checks a control plane, reports problems and suggests fixes. It is read-only.
+//!
+//! Each group of checks first collects data and then evaluates it with a pure function.
+//!
+//! * [`setup`], [`finding`]: the inputs and results of the checks
+//! * [`addresses`]: whether the API and the services respond
+//! * [`certificates`]: trust and expiry
+//! * [`broker`]: versions, streams, durability; [`disk`]: free space
+//! * [`permissions`]: the permissions of broker users
+//! * [`clocks`]: clock skew
+//! * [`people`]: tokens, and the approvers that policies require
+//! * [`workers`]: whether a worker is connected for each skill
+//! * [`incidents`]: open incidents
+
+pub mod addresses;
+pub mod broker;
+pub mod certificates;
+pub mod clocks;
+pub mod disk;
+pub mod finding;
+pub mod incidents;
+pub mod people;
+pub mod permissions;
+pub mod setup;
+pub mod workers;

@@ -1,0 +1,156 @@
+//! Checks that the API and the services respond.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use client::api;
+use contracts::{problem::MEDIA_TYPE, time::Timestamp};
+use host::clock::{Ambient as _, System};
+use reqwest::{
+    StatusCode,
+    header::{CONTENT_TYPE, DATE},
+};
+use serde_json::Value;
+
+use super::{finding::Finding, setup::Setup};
+
+/// The probe timeout. A service reports its readiness within a second.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+/// A probed address and its response.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Probe {
+    /// The display name of the service expected at this address.
+    pub who: String,
+    pub url: String,
+    pub answer: Reply,
+    pub clock: Option<Clock>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Reply {
+    Ready,
+    /// The reasons why the service is not ready.
+    NotReady(Vec<String>),
+    /// The response is not from a control plane.
+    Strange(u16),
+    Silent(String),
+}
+
+/// The server's time from a response, and the local times before the request and after the response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Clock {
+    pub theirs: Timestamp,
+    pub asked: Timestamp,
+    pub answered: Timestamp,
+}
+
+impl Probe {
+    pub fn is_reached(&self) -> bool {
+        !matches!(self.answer, Reply::Silent(_))
+    }
+}
+
+pub async fn ask(setup: &Setup) -> Vec<Probe> {
+    let mut places: Vec<(String, String, &str)> = Vec::new();
+    if let Some(context) = &setup.context {
+        places.push(("the API".to_owned(), context.url.clone(), "/v1/me"));
+        let queries = context.queries_url.iter();
+        places.extend(queries.map(|url| ("the query API".to_owned(), url.clone(), "/v1/me")));
+    }
+    let services = setup.services.iter();
+    places.extend(services.map(|(who, url)| (who.clone(), url.clone(), "/readyz")));
+    let tls = outbound::Tls {
+        ca_file: setup.authorities().map(Into::into),
+        ..setup
+            .context
+            .as_ref()
+            .map(client::context::Context::tls)
+            .unwrap_or_default()
+    };
+    let mut answers = Vec::new();
+    for (who, url, path) in places {
+        let (answer, clock) = match &api::client_at(&url, tls.clone()) {
+            Ok(client) => one(client, &format!("{}{path}", url.trim_end_matches('/'))).await,
+            Err(failure) => (Reply::Silent(failure.to_string()), None),
+        };
+        answers.push(Probe {
+            who,
+            url,
+            answer,
+            clock,
+        });
+    }
+    answers
+}
+
+async fn one(client: &reqwest::Client, url: &str) -> (Reply, Option<Clock>) {
+    let asked = System.now();
+    let response = match client.get(url).timeout(ANSWER_WITHIN).send().await {
+        Ok(response) => response,
+        Err(error) => return (Reply::Silent(outbound::cause(&error)), None),
+    };
+    let answered = System.now();
+    let date = response.headers().get(DATE);
+    let date = date.and_then(|date| httpdate::parse_http_date(date.to_str().ok()?).ok());
+    let clock = date.map(|theirs| Clock {
+        theirs: instant(theirs),
+        asked,
+        answered,
+    });
+    let status = response.status();
+    let kind = response.headers().get(CONTENT_TYPE);
+    let is_refused = kind.is_some_and(|kind| kind == MEDIA_TYPE) && status.is_client_error();
+    let answer = match status {
+        StatusCode::OK => Reply::Ready,
+        // A rejection in the API's own error format shows that it is up. It rejects the probe because there is no
+        // token, or because this address accepts only commands.
+        _ if is_refused => Reply::Ready,
+        StatusCode::SERVICE_UNAVAILABLE => {
+            Reply::NotReady(reasons(&response.json().await.unwrap_or_default()))
+        }
+        _ => Reply::Strange(status.as_u16()),
+    };
+    (answer, clock)
+}
+
+fn instant(time: SystemTime) -> Timestamp {
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    Timestamp::from_millis(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+}
+
+fn reasons(body: &Value) -> Vec<String> {
+    let reasons = body.get("reasons").and_then(Value::as_object);
+    let reasons = reasons.into_iter().flatten();
+    reasons
+        .filter_map(|(_, why)| why.as_str().map(str::to_owned))
+        .collect()
+}
+
+pub fn judge(answers: &[Probe]) -> Vec<Finding> {
+    let judged = answers.iter().map(
+        |Probe {
+             who, url, answer, ..
+         }| match answer {
+            Reply::Ready => Finding::well(format!("{who} is responding at {url}")),
+            Reply::NotReady(reasons) if reasons.is_empty() => Finding::wrong(
+                format!("{who} at {url} is not ready and reports no reason"),
+                "check its log",
+            ),
+            Reply::NotReady(reasons) => Finding::wrong(
+                format!("{who} at {url} is not ready: {}", reasons.join("; ")),
+                "see the broker checks in this report, and the service's log for details",
+            ),
+            Reply::Strange(status) => Finding::wrong(
+                format!(
+                    "expected {who} at {url}, but a different server responded (status {status})"
+                ),
+                "correct the address or the proxy configuration",
+            ),
+            Reply::Silent(cause) => Finding::wrong(
+                format!("{who} is not responding at {url}: {cause}"),
+                "start it or check network access; if it exited, its log shows why",
+            ),
+        },
+    );
+    judged.collect()
+}

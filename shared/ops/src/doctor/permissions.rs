@@ -1,0 +1,142 @@
+//! Compares the permissions of broker users with those that this version requires.
+
+use client::failure::Failure;
+use contracts::ids::WorkspaceId;
+use edge::principals::Document;
+use journal::{
+    chain,
+    jetstream::{Rights, Visit},
+    permissions::Permissions,
+};
+
+use super::{broker::Broker, finding::Finding, setup::Setup};
+use crate::users::{Known, allowed};
+
+/// A broker user, with its required permissions and those that the broker reports.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct User {
+    pub name: String,
+    pub needs: Permissions,
+    pub told: KnownRights,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum KnownRights {
+    May(Permissions),
+    /// The user is not allowed to query its own permissions.
+    Nothing,
+    /// The broker rejected the user.
+    Refused(String),
+}
+
+pub async fn look(setup: &Setup, broker: &Broker) -> Result<Vec<Finding>, Failure> {
+    let Some(seen) = broker.seen().filter(|seen| seen.has_users) else {
+        return Ok(Vec::new());
+    };
+    let principals = setup.principals.as_deref().map(Document::read);
+    let principals = principals.transpose().map_err(anyhow::Error::new)?;
+    let known = Known {
+        streams: seen.streams,
+        principals: &principals.unwrap_or_default(),
+        // The workspace only determines which skills the worker serves, and this check covers none.
+        workspace: &WorkspaceId::global(),
+        serves: &[],
+        events_reader: None,
+    };
+    let mut users = Vec::new();
+    for (name, needs) in allowed(&known) {
+        let Some(options) = setup.broker.options(&name)? else {
+            continue;
+        };
+        let told = match Visit::open(&options.streams(seen.streams)).await {
+            Err(error) => KnownRights::Refused(chain(&error)),
+            Ok(visit) => {
+                let rights = visit.rights().await;
+                visit.close().await;
+                match rights {
+                    Ok(Some(Rights { permissions, .. })) => KnownRights::May(permissions),
+                    Ok(None) => KnownRights::Nothing,
+                    Err(error) => KnownRights::Refused(chain(&error)),
+                }
+            }
+        };
+        users.push(User { name, needs, told });
+    }
+    Ok(judge(&users))
+}
+
+pub fn judge(users: &[User]) -> Vec<Finding> {
+    const ANEW: &str = "regenerate the broker configuration with `controlplane broker-config` and reload the broker; \
+     `controlplane up` does this on startup";
+    let faults: Vec<Finding> = users
+        .iter()
+        .filter_map(|User { name, needs, told }| match told {
+            KnownRights::Refused(cause) => Some(Finding::wrong(
+                format!("the broker rejected the user `{name}`: {cause}"),
+                "configure the broker with the locally stored password, or specify the correct password \
+                 directory with `--nats-passwords`",
+            )),
+            KnownRights::Nothing => Some(Finding::wrong(
+                format!("the permissions of `{name}` are from a different version"),
+                ANEW,
+            )),
+            KnownRights::May(may) => fault(needs, may).map(|fault| {
+                Finding::wrong(format!("`{name}` {fault}"), ANEW)
+            }),
+        })
+        .collect();
+    match (users.len(), faults.is_empty()) {
+        (0, _) => vec![Finding::unknown(
+            "the broker users' passwords are not available: specify their directory with `--nats-passwords`",
+        )],
+        (number, true) => vec![Finding::well(format!(
+            "checked {number} of the broker's users, and all have the required permissions"
+        ))],
+        (_, false) => faults,
+    }
+}
+
+/// Describes a missing or excessive permission. Returns `None` if there is neither.
+fn fault(needs: &Permissions, may: &Permissions) -> Option<String> {
+    let lacks = |what: &str, needs: &[String], may: &[String]| {
+        let lacking: Vec<&String> = needs
+            .iter()
+            .filter(|need| !may.iter().any(|may| covers(may, need)))
+            .collect();
+        let first = lacking.first()?;
+        let others = match lacking.len() - 1 {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        Some(format!("lacks permission to {what} `{first}`{others}"))
+    };
+    if may.publish.iter().any(|subject| subject == ">") && may.never_publish.is_empty() {
+        return Some(
+            "can publish to every subject, so it could write events that belong to other services"
+                .to_owned(),
+        );
+    }
+    lacks("publish to", &needs.publish, &may.publish)
+        .or_else(|| lacks("subscribe to", &needs.subscribe, &may.subscribe))
+        .or_else(|| {
+            let forbidden = |subject: &&String| !may.never_publish.contains(subject);
+            let open = needs.never_publish.iter().find(forbidden)?;
+            Some(format!(
+                "can publish to `{open}`, which belongs to another service"
+            ))
+        })
+}
+
+/// Returns true if the pattern `wide` matches every subject that `narrow` matches.
+fn covers(wide: &str, narrow: &str) -> bool {
+    let mut narrow = narrow.split('.');
+    for wide in wide.split('.') {
+        match (wide, narrow.next()) {
+            (">", Some(_)) => return true,
+            ("*", Some(token)) if token != ">" => {}
+            (wide, Some(token)) if wide == token => {}
+            (_, _) => return false,
+        }
+    }
+    narrow.next().is_none()
+}

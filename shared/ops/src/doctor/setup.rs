@@ -1,0 +1,91 @@
+//! The options of `doctor` and what is known about the control plane before the checks run.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use client::{context::Context, failure::Failure};
+use serde::Deserialize;
+use terminal::session::Global;
+
+use crate::broker::{Known, Named};
+
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    broker: Named,
+    /// Principals file that intake and the projector read [default: the one next to the context file]
+    #[arg(long, value_name = "FILE")]
+    principals: Option<PathBuf>,
+    /// URL of a service to check, such as `http://10.0.0.5:8080`; may be repeated [default: the five services that
+    /// `up` runs]
+    #[arg(long = "service", value_name = "URL")]
+    services: Vec<String>,
+}
+
+pub struct Setup {
+    pub context: Option<Context>,
+    pub principals: Option<PathBuf>,
+    /// The display name and address of each service.
+    pub services: Vec<(String, String)>,
+    /// The control plane's data directory, if it is on this machine.
+    pub directory: Option<PathBuf>,
+    pub broker: Known,
+}
+
+impl Setup {
+    pub fn of(args: Args, global: &Global) -> Result<Self, Failure> {
+        let context = match global.context() {
+            Ok(context) => Some(context),
+            Err(_) if args.broker.is_given() || !args.services.is_empty() => None,
+            Err(failure) => return Err(failure),
+        };
+        let is_here = context.is_some() && !global.is_logged_in();
+        let beside = |name| Some(global.beside_context(name)).filter(|it| is_here && it.exists());
+        let services = if args.services.is_empty() {
+            beside("run/prometheus.json").map_or_else(Vec::new, |file| targets(&file))
+        } else {
+            let named = args.services.into_iter();
+            named.map(|url| (format!("`{url}`"), url)).collect()
+        };
+        Ok(Self {
+            broker: args.broker.known(context.as_ref()),
+            principals: args.principals.or_else(|| beside("principals.json")),
+            directory: beside("settings.json").and_then(|file| Some(file.parent()?.to_owned())),
+            services,
+            context,
+        })
+    }
+
+    /// Returns the CA file for the API and the services: the context's, or the broker's if there is no context.
+    /// `None` means the system's trusted CAs.
+    pub fn authorities(&self) -> Option<&Path> {
+        let named = match &self.context {
+            Some(context) => &context.ca_file,
+            None => &self.broker.tls.ca_file,
+        };
+        named.as_deref()
+    }
+}
+
+/// Reads the addresses of the services that `up` runs from the Prometheus targets file that it writes.
+pub fn targets(file: &Path) -> Vec<(String, String)> {
+    #[derive(Deserialize)]
+    struct Group {
+        targets: Vec<String>,
+        labels: Labels,
+    }
+    #[derive(Deserialize)]
+    struct Labels {
+        instance: String,
+    }
+    let bytes = fs::read(file).unwrap_or_default();
+    let groups: Vec<Group> = serde_json::from_slice(&bytes).unwrap_or_default();
+    let services = groups.into_iter().flat_map(|group| {
+        let who = format!("`{}`", group.labels.instance);
+        let targets = group.targets.into_iter();
+        targets.map(move |target| (who.clone(), format!("http://{target}")))
+    });
+    services.collect()
+}

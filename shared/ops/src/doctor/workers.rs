@@ -1,0 +1,79 @@
+//! Checks that a worker is connected for each installed skill.
+
+use std::collections::BTreeMap;
+
+use client::api::{Api, Over};
+use contracts::{
+    operations::action::{ListInput, ListOutput},
+    registry::OperationName,
+};
+
+use super::{finding::Finding, setup::Setup};
+
+/// Whether a worker is connected for each skill. `None` if the broker does not report it.
+pub type Skills = BTreeMap<String, Option<bool>>;
+
+pub async fn look(setup: &Setup) -> Vec<Finding> {
+    let Some(context) = &setup.context else {
+        return Vec::new();
+    };
+    let Ok(identity) = context.asking(None, "submitter") else {
+        return Vec::new();
+    };
+    let Ok(api) = Api::of(context, identity, Over::Http) else {
+        return Vec::new();
+    };
+    let mut skills = Skills::new();
+    let mut input = ListInput {
+        text: None,
+        skill_key: None,
+        limit: None,
+        cursor: None,
+        at_least: None,
+    };
+    loop {
+        // The address checks already report this failure.
+        let Ok(page) = api
+            .ask::<ListOutput>(OperationName::ActionList, &input)
+            .await
+        else {
+            return Vec::new();
+        };
+        let actions = page.items.into_iter();
+        skills.extend(actions.map(|it| (it.skill_key.to_string(), it.is_served)));
+        match page.next_cursor {
+            Some(next) => input.cursor = Some(next),
+            None => return judge(&skills),
+        }
+    }
+}
+
+pub fn judge(skills: &Skills) -> Vec<Finding> {
+    let of = |wanted: Option<bool>| {
+        let found = skills.iter().filter(move |(_, served)| **served == wanted);
+        found
+            .map(|(skill, _)| format!("`{skill}`"))
+            .collect::<Vec<_>>()
+    };
+    let mut findings = Vec::new();
+    let (served, unserved, untold) = (of(Some(true)), of(Some(false)), of(None));
+    if !served.is_empty() {
+        findings.push(Finding::well(format!(
+            "a worker is connected for {}",
+            served.join(", ")
+        )));
+    }
+    if !unserved.is_empty() {
+        findings.push(Finding::wrong(
+            format!("no worker is connected for {}", unserved.join(", ")),
+            "start the worker; if it is running, check its log for broker authentication errors",
+        ));
+    }
+    if !untold.is_empty() {
+        findings.push(Finding::unknown(format!(
+            "the broker does not report whether a worker is connected for {}",
+            untold.join(", ")
+        )));
+    }
+    findings
+}

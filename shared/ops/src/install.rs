@@ -1,0 +1,94 @@
+//! Creates the JetStream streams. Nothing else creates them.
+
+use client::failure::Failure;
+use journal::{
+    broker::Durability,
+    jetstream::{self, ConnectOptions, InstallOptions, Installed},
+    layout::StreamCount,
+};
+
+use crate::log::refused;
+
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum Switch {
+    On,
+    Off,
+}
+
+impl Switch {
+    pub fn is_on(self) -> bool {
+        self == Self::On
+    }
+}
+
+/// The kind of failure that an acknowledged event survives.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum Survives {
+    /// Events survive kill -9 of any process
+    Process,
+    /// Events survive a power failure because each is fsynced before it is acknowledged; requires nats-server 2.15
+    /// or newer
+    Disk,
+}
+
+impl Survives {
+    pub fn durability(self) -> Durability {
+        match self {
+            Self::Process => Durability::Process,
+            Self::Disk => Durability::Disk,
+        }
+    }
+
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Process => "process",
+            Self::Disk => "disk",
+        }
+    }
+}
+
+/// Creates missing streams, and enables or disables republishing.
+pub async fn install(
+    options: &ConnectOptions,
+    asked: InstallOptions,
+) -> Result<Installed, Failure> {
+    jetstream::install(options, asked).await.map_err(refused)
+}
+
+/// Describes the changes that were made.
+pub fn done(installed: &Installed) -> String {
+    let Installed {
+        made,
+        changed,
+        removed,
+        replicas: _,
+    } = installed;
+    let parts = [
+        ("created", made),
+        ("changed", changed),
+        ("removed", removed),
+    ];
+    let parts: Vec<String> = parts
+        .into_iter()
+        .filter(|(_, names)| !names.is_empty())
+        .map(|(what, names)| format!("{what} {}", names.join(", ")))
+        .collect();
+    if parts.is_empty() {
+        "all streams are up to date".to_owned()
+    } else {
+        parts.join("; ")
+    }
+}
+
+pub fn stream_count(text: &str) -> Result<StreamCount, String> {
+    let count: u8 = text
+        .parse()
+        .map_err(|_| "use 1, 2, 4, 8, 16, 32 or 64".to_owned())?;
+    StreamCount::try_new(count).map_err(|error| error.to_string())
+}

@@ -1,0 +1,86 @@
+//! Opens the event log as a read-only broker user.
+
+use std::{fs, sync::Arc};
+
+use anyhow::Context as _;
+use client::{context::Context, failure::Failure};
+use contracts::bundle::Bundle;
+use host::catalogue::Follower;
+use journal::{
+    Journal,
+    jetstream::{ConnectError, ConnectOptions, JetStreamJournal},
+    layout::StreamCount,
+};
+use tokio::time::Instant;
+
+/// Opens the context's log for reading.
+pub async fn open(context: &Context) -> Result<Arc<dyn Journal>, Failure> {
+    connect(&reader(context)?).await
+}
+
+/// Returns the connection options of the read-only broker user.
+pub fn reader(context: &Context) -> Result<ConnectOptions, Failure> {
+    if context.nats_url.is_empty() {
+        return Err(Failure::Usage(
+            "this context has no broker URL: run the command on the control plane's host, or export the log \
+             there and use `replay --from`"
+                .to_owned(),
+        ));
+    }
+    let streams =
+        StreamCount::try_new(context.streams).map_err(|error| Failure::Usage(error.to_string()))?;
+    let name = context
+        .reader
+        .as_ref()
+        .map_or(journal::permissions::OPERATOR, |reader| &reader.user);
+    let mut options = ConnectOptions::new(&context.nats_url, name)
+        .streams(streams)
+        .tls(context.nats_tls.options()?);
+    if let Some(reader) = &context.reader {
+        let file = &reader.password_file;
+        let password = fs::read_to_string(file)
+            .with_context(|| format!("cannot read `{}`", file.display()))?;
+        options = options.credentials(&reader.user, password.trim_end());
+    }
+    Ok(options)
+}
+
+pub async fn connect(options: &ConnectOptions) -> Result<Arc<dyn Journal>, Failure> {
+    match JetStreamJournal::connect(options).await {
+        Ok(journal) => Ok(Arc::new(journal)),
+        Err(error) => Err(refused(error)),
+    }
+}
+
+/// Converts a connection error to a failure, distinguishing an unreachable broker from a misconfigured one.
+pub fn refused(error: ConnectError) -> Failure {
+    match error {
+        ConnectError::Connect { .. } => Failure::unreachable("cannot reach the log", error),
+        ConnectError::TooOld { .. }
+        | ConnectError::MessageLimit { .. }
+        | ConnectError::Missing { .. }
+        | ConnectError::StreamCount { .. }
+        | ConnectError::Settings(_)
+        | ConnectError::OneAccount
+        | ConnectError::SharedInbox { .. }
+        | ConnectError::NewerBroker { .. }
+        | ConnectError::NoRoom { .. }
+        | ConnectError::Stream { .. } => Failure::Other(anyhow::Error::new(error)),
+    }
+}
+
+/// Returns the active bundle of the context's workspace.
+pub async fn active_policy(
+    context: &Context,
+    reader: &ConnectOptions,
+) -> Result<Option<Bundle>, Failure> {
+    let journal = connect(reader).await?;
+    let follower = Follower::new(Arc::clone(&journal));
+    let catalogue = follower
+        .confirmed_since(Instant::now())
+        .await
+        .map_err(anyhow::Error::new)?;
+    journal.close().await;
+    let policy = catalogue.active_policy(&context.workspace);
+    Ok(policy.map(|policy| policy.bundle.as_ref().clone()))
+}

@@ -1,0 +1,117 @@
+//! Reads a document passed to a command as a JSON or YAML file, on standard input, or as inline JSON. All
+//! validation errors are reported together.
+
+use std::{
+    fs,
+    io::{Read as _, stdin},
+    path::Path,
+};
+
+use client::failure::Failure;
+use contracts::canonical::reading::{Reader, file, places, text};
+use edge::http::input::fitting;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+/// Input text and the name that identifies it in error messages.
+pub struct InputText {
+    name: String,
+    text: String,
+    /// True if `text` was converted from YAML, in which case its line numbers do not match the file.
+    is_converted: bool,
+}
+
+impl InputText {
+    pub fn file(path: &Path) -> Result<Self, Failure> {
+        Self::decoded(path.display().to_string(), &read(path)?)
+    }
+
+    /// Reads a file, standard input (`-`), or inline JSON. Error messages refer to inline JSON as `name`.
+    pub fn argument(given: &str, name: &str) -> Result<Self, Failure> {
+        if given.trim_start().starts_with('{') {
+            return Ok(Self {
+                name: name.to_owned(),
+                text: given.to_owned(),
+                is_converted: false,
+            });
+        }
+        if given != "-" {
+            return Self::file(Path::new(given));
+        }
+        let mut bytes = Vec::new();
+        stdin()
+            .read_to_end(&mut bytes)
+            .map_err(|error| Failure::Usage(format!("cannot read standard input: {error}")))?;
+        Self::decoded("standard input".to_owned(), &bytes)
+    }
+
+    fn decoded(name: String, bytes: &[u8]) -> Result<Self, Failure> {
+        match file::decode(bytes, Path::new(&name)) {
+            Ok(file::Document { json, is_converted }) => Ok(Self {
+                name,
+                text: json,
+                is_converted,
+            }),
+            Err(error) => Err(Failure::Usage(format!("cannot read `{name}`: {error}"))),
+        }
+    }
+
+    pub fn object(&self) -> Result<Map<String, Value>, Failure> {
+        match self.value()? {
+            Value::Object(members) => Ok(members),
+            Value::Null
+            | Value::Bool(_)
+            | Value::Number(_)
+            | Value::String(_)
+            | Value::Array(_) => {
+                let why = format!("`{}` is not a JSON object", self.name);
+                Err(Failure::Usage(why))
+            }
+        }
+    }
+
+    /// Parses the text as a document, or reports every violation of its schema.
+    pub fn document<T: DeserializeOwned>(&self, schema: &Value) -> Result<T, Failure> {
+        // An import file describes all of its manifests at once, so the value count is unlimited here. The server
+        // enforces the limits for each manifest.
+        let value = self.read(Reader {
+            values_max: usize::MAX,
+            ..Reader::DOCUMENT
+        })?;
+        fitting(schema, &value).map_err(|findings| {
+            let faults = findings.iter().map(|found| {
+                let line = (!self.is_converted).then(|| places::line(&self.text, &found.path));
+                let line = line.map(|it| format!("line {it}, ")).unwrap_or_default();
+                format!("{line}`{}`: {}", found.path, found.message)
+            });
+            let faults: Vec<_> = faults.collect();
+            Failure::Usage(format!("`{}` is invalid\n{}", self.name, faults.join("\n")))
+        })
+    }
+
+    pub fn value(&self) -> Result<Value, Failure> {
+        self.read(Reader::LARGE_INPUT)
+    }
+
+    fn read(&self, reader: Reader) -> Result<Value, Failure> {
+        reader
+            .value(self.text.as_bytes())
+            .map_err(|error| Failure::Usage(format!("cannot parse `{}`\n{error}", self.name)))
+    }
+}
+
+/// Reads a text file and normalizes it to Unix line endings, so that a bundle is identical on every platform.
+pub fn lines(path: &Path) -> Result<String, Failure> {
+    match text::decoded(&read(path)?) {
+        Ok(text) => Ok(text.replace("\r\n", "\n")),
+        Err(error) => Err(Failure::Usage(format!(
+            "cannot read `{}`: {error}",
+            path.display()
+        ))),
+    }
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, Failure> {
+    fs::read(path)
+        .map_err(|error| Failure::Usage(format!("cannot read `{}`: {error}", path.display())))
+}

@@ -1,0 +1,278 @@
+//! Output formatting: text and tables, or JSON. Colors are used only on terminals.
+
+use std::{
+    io::{self, IsTerminal as _, Write as _},
+    sync::OnceLock,
+};
+
+use client::failure::Failure;
+use contracts::canonical::decimal;
+pub use contracts::wording::{count, plain};
+use serde::Serialize;
+use serde_json::json;
+
+/// The output format of a command.
+#[derive(Debug, Clone, Copy)]
+pub struct Screen {
+    json: bool,
+    colour: bool,
+    is_aside: bool,
+}
+
+/// The maximum width of a table cell, wide enough for a full digest.
+const CELL_CHARS_MAX: usize = 64;
+
+/// The width at which text is wrapped. Every terminal has at least this many columns, and the reader of piped
+/// output may have no more.
+const COLUMNS: usize = 80;
+
+/// The width of the label column.
+const TOPIC_COLUMNS: usize = 12;
+
+impl Screen {
+    pub fn new(json: bool, no_colour: bool) -> Self {
+        Self {
+            json,
+            colour: !json && !no_colour && io::stdout().is_terminal(),
+            is_aside: false,
+        }
+    }
+
+    /// Returns a screen that sends notes to standard error, leaving standard output for the result.
+    #[must_use]
+    pub fn aside(self) -> Self {
+        Self {
+            is_aside: true,
+            ..self
+        }
+    }
+
+    pub fn is_json(self) -> bool {
+        self.json
+    }
+
+    /// Prints a result, either as JSON or as the text returned by `people`.
+    pub fn answer<T: Serialize>(self, value: &T, people: impl FnOnce() -> String) {
+        if self.json {
+            put(&serde_json::to_string(value).unwrap_or_default());
+        } else {
+            put(people().trim_end_matches('\n'));
+        }
+    }
+
+    /// Prints one page of results in JSON mode only. Text mode prints a summary at the end instead.
+    pub fn part<T: Serialize>(self, value: &T) {
+        if self.json {
+            put(&serde_json::to_string(value).unwrap_or_default());
+        }
+    }
+
+    /// Prints a progress message.
+    pub fn note(self, topic: &str, text: &str) {
+        let line = if self.json {
+            json!({ "topic": topic, "text": text }).to_string()
+        } else {
+            format!("{} {}", self.bold(&format!("{topic:<11}")), plain(text))
+        };
+        if self.is_aside {
+            let _ = writeln!(io::stderr().lock(), "{line}");
+        } else {
+            put(&line);
+        }
+    }
+
+    /// Prints a line in text mode only.
+    pub fn line(self, text: &str) {
+        if !self.json {
+            put(text);
+        }
+    }
+
+    /// Prints a failure to standard error.
+    pub fn failure(self, failure: &Failure) {
+        if self.json {
+            eprintln!("{}", failure.to_json());
+            return;
+        }
+        eprintln!("{} {}", self.alert("error:"), lines(&failure.chain()));
+        if let Failure::Refused(refusal) = failure {
+            eprint!("{}", refusal.explained());
+        }
+    }
+
+    pub fn bold(self, text: &str) -> String {
+        self.styled("1", text)
+    }
+
+    pub fn faint(self, text: &str) -> String {
+        self.styled("2", text)
+    }
+
+    pub fn good(self, text: &str) -> String {
+        self.styled("32", text)
+    }
+
+    pub fn waiting(self, text: &str) -> String {
+        self.styled("33", text)
+    }
+
+    pub fn alert(self, text: &str) -> String {
+        self.styled("31", text)
+    }
+
+    /// Colors a status according to its meaning.
+    pub fn state(self, word: &str) -> String {
+        match word.trim_end() {
+            "completed" | "autonomous" | "low" | "installed" | "activated" => self.good(word),
+            "failed" | "rejected" | "corrupt" | "high" | "refused" => self.alert(word),
+            "blocked" | "assist" | "medium" | "paused" | "disabled" => self.waiting(word),
+            _ => word.to_owned(),
+        }
+    }
+
+    /// Formats a label and its text, wrapped to the terminal width.
+    pub fn told(self, topic: &str, text: &str) -> String {
+        let lines = folded(&plain(text), COLUMNS - TOPIC_COLUMNS);
+        let below = format!("\n{}", " ".repeat(TOPIC_COLUMNS));
+        let topic = self.bold(&format!("{topic:<width$}", width = TOPIC_COLUMNS - 1));
+        format!("{topic} {}", lines.join(&below))
+    }
+
+    /// Formats a table, sizing each column to its contents.
+    pub fn table(self, headings: &[&str], rows: &[Vec<String>]) -> String {
+        let rows: Vec<Vec<String>> = rows
+            .iter()
+            .map(|row| {
+                row.iter()
+                    .map(|cell| shortened(&plain(cell), CELL_CHARS_MAX))
+                    .collect()
+            })
+            .collect();
+        let width = |column: usize| {
+            let cells = rows.iter().filter_map(|row| row.get(column));
+            let widest = cells.map(|cell| cell.chars().count()).max().unwrap_or(0);
+            widest.max(headings.get(column).map_or(0, |heading| heading.len()))
+        };
+        let widths: Vec<usize> = (0..headings.len()).map(width).collect();
+        let padded = |cell: &str, width: usize| format!("{cell:width$}");
+        let heading: Vec<String> = headings
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| padded(cell, *width))
+            .collect();
+        let mut lines = vec![self.faint(heading.join("  ").trim_end())];
+        for row in &rows {
+            let cells: Vec<String> = row
+                .iter()
+                .zip(&widths)
+                .map(|(cell, width)| self.state(&padded(cell, *width)))
+                .collect();
+            lines.push(cells.join("  ").trim_end().to_owned());
+        }
+        lines.join("\n")
+    }
+
+    fn styled(self, code: &str, text: &str) -> String {
+        if self.colour {
+            format!("\u{1b}[{code}m{text}\u{1b}[0m")
+        } else {
+            text.to_owned()
+        }
+    }
+}
+
+/// The first error from writing to standard output.
+static BROKEN: OnceLock<io::Error> = OnceLock::new();
+
+/// Writes a line to standard output and records the first error.
+pub fn put(text: &str) {
+    if let Err(error) = writeln!(io::stdout().lock(), "{}", decimal::untag(text)) {
+        let _ = BROKEN.set(error);
+    }
+}
+
+/// Returns true if standard output is closed or unwritable. A command that only prints can then stop.
+pub fn is_closed() -> bool {
+    BROKEN.get().is_some()
+}
+
+/// Returns the error that prevented writing output. Ignores a broken pipe, which means that the reader did not want
+/// the rest.
+pub fn unwritten() -> Option<&'static io::Error> {
+    let error = BROKEN.get()?;
+    (error.kind() != io::ErrorKind::BrokenPipe).then_some(error)
+}
+
+/// Quotes a string as a single shell word.
+pub fn quoted(word: &str) -> String {
+    let is_bare = |c: char| c.is_ascii_alphanumeric() || "_@%+=:,./-".contains(c);
+    if !word.is_empty() && word.chars().all(is_bare) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
+/// Formats a value as indented JSON.
+pub fn pretty(value: &serde_json::Value, indent: &str) -> String {
+    let text = serde_json::to_string_pretty(value).unwrap_or_default();
+    let lines: Vec<String> = text
+        .lines()
+        .map(|line| format!("{indent}{}", plain(line)))
+        .collect();
+    lines.join("\n")
+}
+
+/// Formats a value as single-line JSON, with spaces so that it can be wrapped between fields.
+pub fn spaced(value: &serde_json::Value) -> String {
+    let text = serde_json::to_string_pretty(value).unwrap_or_default();
+    let text = decimal::untag(&text);
+    let lines: Vec<&str> = text.lines().map(str::trim_start).collect();
+    lines.join(" ")
+}
+
+/// Wraps text into lines of at most `width` characters. Breaks between words, or within a word that exceeds the
+/// width.
+pub fn folded(text: &str, width: usize) -> Vec<String> {
+    let mut lines = vec![String::new()];
+    let mut used = 0;
+    for word in text.split(' ') {
+        let mut rest: Vec<char> = word.chars().collect();
+        if used > 0 && used + 1 + rest.len() > width {
+            lines.push(String::new());
+            used = 0;
+        } else if used > 0 {
+            push(&mut lines, &[' ']);
+            used += 1;
+        }
+        while rest.len() > width {
+            let beyond = rest.split_off(width);
+            push(&mut lines, &rest);
+            lines.push(String::new());
+            rest = beyond;
+        }
+        push(&mut lines, &rest);
+        used += rest.len();
+    }
+    lines
+}
+
+fn push(lines: &mut [String], word: &[char]) {
+    if let Some(line) = lines.last_mut() {
+        line.extend(word);
+    }
+}
+
+pub fn shortened(text: &str, chars_max: usize) -> String {
+    if text.chars().count() <= chars_max {
+        return text.to_owned();
+    }
+    let mut short: String = text.chars().take(chars_max.saturating_sub(1)).collect();
+    short.push('…');
+    short
+}
+
+/// Indents every line but the first, so that none of them looks like a separate message.
+fn lines(text: &str) -> String {
+    let lines: Vec<String> = text.lines().map(plain).collect();
+    lines.join("\n  ")
+}
