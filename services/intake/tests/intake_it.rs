@@ -1,7 +1,7 @@
-//! Intake behind a real TCP port: every command, and every mistake that a caller can make.
+//! Tests of intake on a real TCP port, covering every command and every client error.
 //!
-//! * [`world`]: intake on a log, with the deciders of planner, verifier and executor
-//! * [`caller`]: requests as bytes, and their answers
+//! * [`world`]: intake on an event log, with the deciders of the planner, verifier and executor
+//! * [`caller`]: raw HTTP requests and their responses
 //! * [`gate`]: intake as a process, with an identity provider
 //! * [`cases`]: valid intents, drafts, skills and bundles
 #![allow(
@@ -22,9 +22,9 @@ mod cases;
 mod catalogue;
 #[path = "intake_it/changing_keys.rs"]
 mod changing_keys;
-/// Answers are compared with the published schemas, like those to the command `controlplane`.
+/// Validates responses against the published schemas, as the tests of the `controlplane` CLI do.
 #[path = "../../controlplane/tests/controlplane_it/conforming.rs"]
-#[allow(dead_code, reason = "events are held against it there")]
+#[allow(dead_code, reason = "only the CLI tests validate events")]
 mod conforming;
 #[path = "intake_it/credentials.rs"]
 mod credentials;
@@ -57,7 +57,7 @@ mod process;
 #[path = "intake_it/providers.rs"]
 mod providers;
 #[path = "../../../shared/contracts/tests/contracts/reference/fixture.rs"]
-#[allow(dead_code, reason = "answers are all that is held against it here")]
+#[allow(dead_code, reason = "these tests validate only responses")]
 mod reference;
 #[path = "intake_it/refused_tokens.rs"]
 mod refused_tokens;

@@ -25,7 +25,7 @@ fn limits() -> Limits {
     }
 }
 
-/// Begins a request that is let in, and does not finish it.
+/// Starts a request, waits until it is admitted, and leaves it unfinished.
 async fn unfinished(world: &World, who: &str) -> TcpStream {
     let mut stream = TcpStream::connect(world.address).await.unwrap();
     let head = format!(
@@ -34,7 +34,7 @@ async fn unfinished(world: &World, who: &str) -> TcpStream {
         token(who)
     );
     stream.write_all(head.as_bytes()).await.unwrap();
-    // The server asks for the body once it reads it, which is after it has let the caller in.
+    // The server sends `100 Continue` when it starts reading the body, which is after it has admitted the request.
     let mut answer = [0; 25];
     stream.read_exact(&mut answer).await.unwrap();
     assert_eq!(&answer, b"HTTP/1.1 100 Continue\r\n\r\n");
@@ -50,7 +50,7 @@ async fn finish(mut stream: TcpStream) {
 }
 
 #[tokio::test]
-async fn one_caller_cannot_take_all_places() {
+async fn concurrent_requests_are_limited_per_principal_and_in_total() {
     let world = World::limited(limits()).await;
     let first = unfinished(&world, "sam").await;
     let second = unfinished(&world, "sam").await;
@@ -60,11 +60,11 @@ async fn one_caller_cannot_take_all_places() {
         answer.body["detail"]
             .as_str()
             .unwrap()
-            .contains("2 requests at once"),
+            .contains("2 concurrent requests"),
         "{answer:#?}"
     );
     assert_eq!(answer.header("retry-after"), Some("1"));
-    // One more caller finds a place, and nobody after that.
+    // A second caller takes the last slot, so a third is rejected.
     let third = unfinished(&world, "proxy").await;
     let answer = world.ask("guest", "intent.submit", &intent(echo())).await;
     answer.is(Code::RateLimited);
@@ -72,7 +72,7 @@ async fn one_caller_cannot_take_all_places() {
         answer.body["detail"]
             .as_str()
             .unwrap()
-            .contains("3 requests at once"),
+            .contains("3 concurrent requests"),
         "{answer:#?}"
     );
     for stream in [first, second, third] {
@@ -81,14 +81,14 @@ async fn one_caller_cannot_take_all_places() {
     world.submit(&intent(echo())).await.ok();
 }
 
-/// A caller that hangs up gives its place back.
+/// A caller that disconnects releases its concurrency slot.
 #[tokio::test]
-async fn a_caller_that_goes_away_leaves_its_place() {
+async fn disconnecting_releases_the_concurrency_slot() {
     let world = World::limited(limits()).await;
     for _ in 0..20 {
         let first = unfinished(&world, "sam").await;
         drop(first);
-        // Nothing else uses the place, so it is free as soon as the server notices.
+        // Nothing else uses the slot, so it is free as soon as the server detects the disconnect.
         let patience = tokio::time::Instant::now() + Duration::from_secs(10);
         while world.submit(&intent(echo())).await.status == 429 {
             assert!(tokio::time::Instant::now() < patience);
@@ -97,7 +97,7 @@ async fn a_caller_that_goes_away_leaves_its_place() {
 }
 
 #[tokio::test]
-async fn a_caller_has_a_rate() {
+async fn requests_are_rate_limited_per_principal() {
     let limits = Limits {
         per_second_max: 1,
         burst_max: 3,
@@ -113,21 +113,20 @@ async fn a_caller_has_a_rate() {
         answer.body["detail"]
             .as_str()
             .unwrap()
-            .contains("1 requests a second"),
+            .contains("1 requests per second"),
         "{answer:#?}"
     );
     assert_eq!(answer.header("retry-after"), Some("1"));
-    // The rate applies to one caller only.
+    // Other callers are not affected.
     world
         .ask("proxy", "intent.submit", &intent(echo()))
         .await
         .ok();
 }
 
-/// Nothing is stored before the refusal, and submissions are accepted again as soon as there is
-/// room.
+/// A rejected submission stores nothing, and submissions are accepted again as soon as the backlog shrinks.
 #[tokio::test]
-async fn more_than_may_wait_is_not_taken_in() {
+async fn submissions_are_rejected_when_the_backlog_is_full() {
     let world = World::where_few_may_wait(3).await;
     let planner = ConsumerSpec::of(Service::Planner, Purpose::Drive);
     let mut planner = world.journal.consume(planner).await.unwrap();
@@ -141,10 +140,13 @@ async fn more_than_may_wait_is_not_taken_in() {
     let answer = world.submit(&intent(echo())).await;
     answer.is(Code::RateLimited);
     let detail = answer.body["detail"].as_str().unwrap();
-    assert!(detail.contains("3 executions wait to be begun"), "{detail}");
+    assert!(
+        detail.contains("3 executions are waiting to start"),
+        "{detail}"
+    );
     assert_eq!(answer.header("retry-after"), Some("1"));
     assert_eq!(world.journal.last_sequence(stream).await.unwrap(), before);
-    // Requests about an execution that has begun need no room.
+    // The backlog limit does not apply to requests about an existing execution.
     let cancel = json!({ "executionId": first, "cancelledBy": "sam" });
     world.ask("sam", "execution.cancel", &cancel).await.ok();
     planner.next().await.handle.ack().await.unwrap();
@@ -155,7 +157,7 @@ async fn more_than_may_wait_is_not_taken_in() {
 }
 
 #[tokio::test]
-async fn a_body_has_a_size() {
+async fn request_body_size_is_limited() {
     let world = World::alone().await;
     let mut input = json!({ "workspaceId": WORKSPACE, "text": "hi", "metadata": { "x": "" } });
     let rest = 1024 * 1024 - input.to_string().len();
@@ -167,13 +169,13 @@ async fn a_body_has_a_size() {
 }
 
 #[tokio::test]
-async fn all_bodies_together_have_a_size() {
+async fn total_size_of_concurrent_bodies_is_limited() {
     let limits = Limits {
         bodies_kib_max: 1024 + 1,
         ..Limits::default()
     };
     let world = World::limited(limits).await;
-    // A body of unknown length takes room from its beginning.
+    // A body of unknown length reserves capacity from the start.
     let first = unfinished(&world, "sam").await;
     let mut second = TcpStream::connect(world.address).await.unwrap();
     let head = format!(
@@ -188,15 +190,18 @@ async fn all_bodies_together_have_a_size() {
     let answer = world.submit(&intent(echo())).await;
     answer.is(Code::RateLimited);
     let detail = answer.body["detail"].as_str().unwrap();
-    assert!(detail.contains("1025 KiB of bodies"), "{detail}");
+    assert!(
+        detail.contains("1025 KiB of concurrent request bodies"),
+        "{detail}"
+    );
     finish(first).await;
     world.submit(&intent(echo())).await.ok();
     drop(second);
 }
 
-/// A slow sender keeps only its own part of the room.
+/// A slow sender can use up only its own share of the capacity.
 #[tokio::test]
-async fn the_bodies_of_one_caller_have_a_size() {
+async fn size_of_concurrent_bodies_is_limited_per_principal() {
     let limits = Limits {
         bodies_kib_of_one_max: 1,
         ..Limits::default()
@@ -207,16 +212,16 @@ async fn the_bodies_of_one_caller_have_a_size() {
     answer.is(Code::RateLimited);
     let detail = answer.body["detail"].as_str().unwrap();
     assert!(
-        detail.contains("1 KiB of bodies at once, of one principal"),
+        detail.contains("1 KiB of concurrent request bodies per principal"),
         "{detail}"
     );
     finish(first).await;
     world.submit(&intent(echo())).await.ok();
 }
 
-/// A body without a length is counted as it comes.
+/// A body without a `Content-Length` is measured as it arrives.
 #[tokio::test]
-async fn a_body_in_chunks_has_a_size_too() {
+async fn chunked_body_size_is_limited() {
     let world = World::alone().await;
     let head = format!(
         "POST /v1/intent.submit HTTP/1.1\r\nhost: test\r\nconnection: close\r\n\
@@ -253,7 +258,7 @@ async fn until_closed(mut stream: TcpStream) -> String {
 }
 
 #[tokio::test]
-async fn who_sends_a_head_byte_by_byte_is_let_go() {
+async fn client_that_sends_headers_too_slowly_is_disconnected() {
     let bounds = Bounds {
         head_within: Duration::from_millis(200),
         ..Bounds::default()
@@ -267,7 +272,7 @@ async fn who_sends_a_head_byte_by_byte_is_let_go() {
         stream.write_all(begun.as_bytes()).await.unwrap();
         assert_eq!(until_closed(stream).await, "");
     }
-    // The same holds after a complete request.
+    // The timeout also applies after a complete request.
     let mut stream = TcpStream::connect(world.address).await.unwrap();
     let head = "GET /v1/ HTTP/1.1\r\nhost: test\r\n\r\n";
     stream.write_all(head.as_bytes()).await.unwrap();
@@ -276,7 +281,7 @@ async fn who_sends_a_head_byte_by_byte_is_let_go() {
 }
 
 #[tokio::test]
-async fn a_head_has_a_size() {
+async fn request_header_size_is_limited() {
     let world = World::alone().await;
     let head = format!(
         "POST /v1/intent.submit HTTP/1.1\r\nhost: test\r\nx-large: {}\r\n\r\n",
@@ -285,9 +290,9 @@ async fn a_head_has_a_size() {
     assert_eq!(caller::raw(world.address, &head, b"").await.status, 431);
 }
 
-/// Unread answers are not kept for ever.
+/// Unread responses are not buffered indefinitely.
 #[tokio::test]
-async fn who_does_not_read_is_let_go() {
+async fn client_that_stops_reading_is_disconnected() {
     let bounds = Bounds {
         connections_max: 1,
         unread_within: Duration::from_millis(300),
@@ -296,16 +301,16 @@ async fn who_does_not_read_is_let_go() {
     let world = World::bounded(bounds).await;
     let mut greedy = TcpStream::connect(world.address).await.unwrap();
     let many = "GET /v1/x HTTP/1.1\r\nhost: test\r\n\r\n".repeat(1000);
-    // Writing goes on until the answers fill every buffer on the way.
+    // Writes succeed until the responses have filled every buffer in between.
     let writing = async { while greedy.write_all(many.as_bytes()).await.is_ok() {} };
     let closed = tokio::time::timeout(Duration::from_secs(30), writing).await;
     assert!(closed.is_ok(), "the connection is still open");
-    // The closed connection has given its place back.
+    // The closed connection has released its slot.
     world.submit(&intent(echo())).await.ok();
 }
 
 #[tokio::test]
-async fn connections_are_bounded_and_others_wait() {
+async fn connections_over_the_limit_wait() {
     let bounds = Bounds {
         connections_max: 2,
         ..Bounds::default()
@@ -322,9 +327,9 @@ async fn connections_are_bounded_and_others_wait() {
     finish(second).await;
 }
 
-/// A request that began before the stop is answered, and nobody is let in after it.
+/// A request that started before shutdown gets a response, and new connections are rejected.
 #[tokio::test]
-async fn a_stop_answers_what_is_under_way() {
+async fn shutdown_completes_in_flight_requests() {
     let world = World::alone().await;
     let stream = unfinished(&world, "sam").await;
     world.shutdown.cancel();

@@ -1,4 +1,4 @@
-//! Requests written byte by byte, so that tests can also send what no client would send.
+//! Raw HTTP requests, so that tests can send input that no real client would.
 
 use std::{fmt::Write as _, net::SocketAddr};
 
@@ -35,7 +35,7 @@ impl Answer {
         self.ok()[member].as_str().expect(member).to_owned()
     }
 
-    /// Checks that the answer is this problem, with its status and all members of a problem.
+    /// Asserts that the response is a problem with this code, the matching status and all required fields.
     #[track_caller]
     pub fn is(&self, code: Code) -> &Self {
         assert_eq!(self.body["code"], code.as_str(), "{self:#?}");
@@ -67,7 +67,7 @@ impl Answer {
     }
 }
 
-/// Sends one request on a connection of its own.
+/// Sends one request on a new connection.
 pub async fn raw(address: SocketAddr, head: &str, body: &[u8]) -> Answer {
     parse(&answered(address, head, body).await)
 }
@@ -75,7 +75,7 @@ pub async fn raw(address: SocketAddr, head: &str, body: &[u8]) -> Answer {
 async fn answered(address: SocketAddr, head: &str, body: &[u8]) -> Vec<u8> {
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(head.as_bytes()).await.unwrap();
-    // The server may refuse and close the connection before everything is written.
+    // The server may reject the request and close the connection before the whole body is written.
     let _ = stream.write_all(body).await;
     let mut read = Vec::new();
     let _ = stream.read_to_end(&mut read).await;
@@ -86,7 +86,7 @@ pub fn parse(read: &[u8]) -> Answer {
     let text = String::from_utf8_lossy(read);
     let (head, body) = text
         .split_once("\r\n\r\n")
-        .unwrap_or_else(|| panic!("no answer: {text}"));
+        .unwrap_or_else(|| panic!("no response: {text}"));
     let mut lines = head.split("\r\n");
     let status = lines
         .next()
@@ -107,12 +107,12 @@ pub fn parse(read: &[u8]) -> Answer {
     }
 }
 
-/// A `GET` of `path` without a credential.
+/// Sends an unauthenticated `GET` to `path`.
 pub async fn get(address: SocketAddr, path: &str) -> Answer {
     raw(address, &to_get(path), b"").await
 }
 
-/// The metrics of the service.
+/// Fetches the service's metrics.
 pub async fn metrics(address: SocketAddr) -> String {
     let read = answered(address, &to_get("/metrics"), b"").await;
     String::from_utf8(read).unwrap()
@@ -137,7 +137,7 @@ pub async fn post(
     raw(address, &head, body).await
 }
 
-/// Checks that an answer fits its published schema, and that the registry lists it for the
+/// Asserts that a response matches its published schema, and that the registry lists its error code for the
 /// operation.
 #[track_caller]
 pub fn check_registered(operation: &str, answer: &Answer) {
@@ -151,6 +151,6 @@ pub fn check_registered(operation: &str, answer: &Answer) {
     let registered = name.entry().all_errors().any(|error| error == code);
     assert!(
         registered,
-        "`{operation}` answers {code}, which the registry does not list"
+        "`{operation}` returned {code}, which the registry does not list"
     );
 }

@@ -19,20 +19,20 @@ const SIGNER: [u8; 32] = [7; 32];
 
 #[expect(
     clippy::needless_pass_by_value,
-    reason = "every draft is made where it is used"
+    reason = "callers build each draft inline"
 )]
 pub fn intent(draft: Value) -> Value {
     json!({ "workspaceId": WORKSPACE, "text": "look after order 4711", "draft": draft })
 }
 
-/// A draft with a built-in skill only, which runs without a vote.
+/// Returns a draft that uses only a built-in skill and runs without approval.
 pub fn echo() -> Value {
     json!({ "steps": [
         { "id": "say", "uses": "core.echo/echo", "with": { "message": "hello" } },
     ] })
 }
 
-/// A draft with a refund, which waits for a vote.
+/// Returns a draft with a refund, which requires approval.
 pub fn refund() -> Value {
     json!({ "steps": [
         { "id": "refund", "uses": "acme.orders/refund", "with": {
@@ -41,7 +41,7 @@ pub fn refund() -> Value {
     ] })
 }
 
-/// A draft with a deletion. It cannot be undone, so a vote must name the plan.
+/// Returns a draft with a deletion. It is irreversible, so a vote must specify the plan.
 pub fn deletion() -> Value {
     json!({ "steps": [
         { "id": "delete", "uses": "acme.orders/delete", "with": { "order": "4711" } },
@@ -88,7 +88,7 @@ pub fn installation(manifest: &SkillManifest) -> Value {
     })
 }
 
-/// The bundle that comes with the build, and a publisher that it trusts.
+/// Returns the default policy bundle with one trusted publisher added.
 pub fn bundle() -> Bundle {
     let mut bundle = policy::shipped::default_bundle();
     bundle.trust.publishers.push(TrustedPublisher {
@@ -118,7 +118,7 @@ impl World {
         self.ask("sam", "intent.submit", input).await
     }
 
-    /// Begins an execution whose first step waits for votes. Returns its id and the block.
+    /// Starts an execution whose first step requires approval. Returns its ID and the block.
     pub async fn blocked(&self, draft: Value, step: &str) -> (String, Value) {
         let execution = self.submit(&intent(draft)).await.text("executionId");
         let step = step.parse().unwrap();

@@ -47,11 +47,14 @@ async fn a_trusted_skill_is_installed() {
         assert_eq!(body[check], true, "{check}");
     }
     let again = world.ask("sam", "skill.install", &input).await;
-    assert_eq!(again.body, answer.body, "the same content stands already");
+    assert_eq!(
+        again.body, answer.body,
+        "reinstalling the same content is idempotent"
+    );
 }
 
 #[tokio::test]
-async fn a_skill_is_refused_with_all_that_is_wrong_with_it() {
+async fn rejected_skill_reports_all_of_its_issues() {
     let world = with_policy().await;
     let mut tampered = installation(&manifest("1.0.0"));
     tampered["manifest"]["publisher"]["provenance"] = json!("ci:elsewhere");
@@ -60,7 +63,10 @@ async fn a_skill_is_refused_with_all_that_is_wrong_with_it() {
     let findings = answer.findings();
     assert!(findings.len() > 1, "{answer:#?}");
     let first = findings[0].split(' ').next().unwrap();
-    assert_eq!(answer.body["code"], first, "coded as its first issue");
+    assert_eq!(
+        answer.body["code"], first,
+        "the error code is that of the first issue"
+    );
     assert!(answer.body["position"].is_string());
     let mut unsigned = installation(&manifest("1.0.0"));
     unsigned["manifest"]
@@ -75,7 +81,7 @@ async fn a_skill_is_refused_with_all_that_is_wrong_with_it() {
 }
 
 #[tokio::test]
-async fn a_manifest_that_cannot_be_meant_is_refused_with_the_place_of_each_fault() {
+async fn invalid_manifest_is_rejected_with_the_path_of_each_error() {
     let world = with_policy().await;
     let mut manifest = serde_json::to_value(manifest("1.0.0")).unwrap();
     let metadata = &mut manifest["metadata"];
@@ -101,7 +107,7 @@ async fn a_manifest_that_cannot_be_meant_is_refused_with_the_place_of_each_fault
 
 /// Installed skills keep working, even if new manifests must follow stricter rules.
 #[tokio::test]
-async fn a_skill_that_an_earlier_release_installed_may_come_back() {
+async fn skill_installed_by_an_earlier_release_can_be_reinstalled() {
     let world = with_policy().await;
     let lavish = |version: &str| {
         let mut lavish = manifest(version);
@@ -144,11 +150,10 @@ async fn a_skill_that_an_earlier_release_installed_may_come_back() {
     );
 }
 
-/// Manifests as Node.js signed them, each with the one code of the contract that refuses it. Two
-/// further codes cannot occur, because they are about statements that this build always makes about
-/// itself.
+/// Uses manifests signed with Node.js, each of which is rejected with exactly one of the contract's error codes.
+/// Two other codes cannot occur, because they concern declarations that this build always makes about itself.
 #[tokio::test]
-async fn each_code_of_the_contract_comes_with_its_status() {
+async fn each_contract_error_code_is_returned_with_its_status() {
     const REFUSED: [(&str, Code); 14] = [
         ("signature: zeros (rsa2048)", Code::SignatureInvalid),
         ("unsigned", Code::SignatureMissing),
@@ -198,7 +203,7 @@ async fn each_code_of_the_contract_comes_with_its_status() {
         let place = place.map_or("", |(_, place)| place);
         assert_eq!(findings, [format!("{code} {place}")], "{name}");
     }
-    // The refused manifests do not prevent the installation of the genuine one.
+    // The rejected manifests do not prevent installing the valid one.
     let genuine = input("RSA-PSS with rsa8192");
     let answer = world.ask("sam", "skill.install", &genuine).await;
     assert_eq!(answer.ok()["verified"], true);
@@ -213,7 +218,7 @@ async fn without_a_policy_no_publisher_is_trusted() {
 }
 
 #[tokio::test]
-async fn a_version_never_changes_its_content() {
+async fn content_of_an_installed_version_is_immutable() {
     let world = with_policy().await;
     let first = manifest("1.0.0");
     world
@@ -247,7 +252,7 @@ async fn a_skill_is_disabled_by_version_or_as_a_whole() {
     let all = world.ask("sam", "skill.disable", &disable(None)).await;
     assert_eq!(all.ok().get("version"), None);
     assert!(all.text("disabledAt") > one.text("disabledAt"));
-    // A version that is installed again is in effect again, and can be disabled again.
+    // Reinstalling a version enables it, and it can then be disabled again.
     let input = installation(&manifest("1.0.0"));
     world.ask("sam", "skill.install", &input).await.ok();
     let anew = world
@@ -257,7 +262,7 @@ async fn a_skill_is_disabled_by_version_or_as_a_whole() {
 }
 
 #[tokio::test]
-async fn what_is_not_installed_is_not_disabled() {
+async fn disabling_a_skill_that_is_not_installed_is_rejected() {
     let world = with_policy().await;
     world
         .ask("sam", "skill.disable", &disable(None))
@@ -280,7 +285,7 @@ async fn what_is_not_installed_is_not_disabled() {
 }
 
 #[tokio::test]
-async fn a_bundle_is_activated_once() {
+async fn activating_the_same_bundle_is_idempotent() {
     let world = World::new().await;
     let input = json!({ "bundle": bundle(), "activatedBy": "sam" });
     let answer = world.ask("sam", "policy.activate", &input).await;
@@ -289,7 +294,7 @@ async fn a_bundle_is_activated_once() {
     assert_eq!(answer.text("hash"), bundle().hash().unwrap().to_string());
     let again = world.ask("sam", "policy.activate", &input).await;
     assert_eq!(again.body, answer.body);
-    // Another bundle is activated, and then the first one again, which is a new activation.
+    // Switching to another bundle and back counts as a new activation.
     let empty = world
         .ask("sam", "policy.activate", &json!({ "bundle": {} }))
         .await;
@@ -300,7 +305,7 @@ async fn a_bundle_is_activated_once() {
 }
 
 #[tokio::test]
-async fn a_bundle_is_refused_with_its_faults() {
+async fn invalid_bundle_is_rejected_with_its_findings() {
     let world = World::new().await;
     let bad = json!({ "bundle": { "policies": {
         "a.cedar": "permit (principal, action, resource",

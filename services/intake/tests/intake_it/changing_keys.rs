@@ -1,4 +1,4 @@
-//! Keys and identity providers that change while intake runs.
+//! Changes to keys and identity providers while intake is running.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,21 +22,21 @@ use crate::{
 };
 
 #[tokio::test]
-async fn keys_change_without_a_restart_and_stay_when_they_cannot_be_had() {
+async fn keys_rotate_without_a_restart_and_stay_cached_when_a_fetch_fails() {
     let [old, new] = [SigningKey::ed25519("old", 1), SigningKey::ed25519("new", 2)];
     let server = KeyServer::start(&key_set([&old])).await;
     let keys = json!({ "url": server.url(), "refetchSeconds": 1, "maxAgeSeconds": 1 });
     let gate = Gate::open(&json!([provider("kc", ISSUER, &keys)])).await;
     let (with_old, with_new) = (old.token(&claims()), new.token(&claims()));
     gate.submit(&with_old).await.ok();
-    gate.refuses("too early", &with_new, "not known").await;
+    gate.refuses("too early", &with_new, "unknown key").await;
 
     // Both keys are valid while both are published.
     server.answer_keys(&key_set([&old, &new]));
     gate.until(&with_new, 201).await;
     gate.submit(&with_old).await.ok();
 
-    // An unusable answer changes nothing.
+    // An unusable response leaves the cached keys unchanged.
     let large = format!("{{\"keys\":[],\"pad\":\"{}\"}}", "x".repeat(300 * 1024));
     let elsewhere = format!("location: http://{}/other\r\n", server.address);
     for (status, headers, body) in [
@@ -52,23 +52,23 @@ async fn keys_change_without_a_restart_and_stay_when_they_cannot_be_had() {
             let answer = gate.submit(&unknown).await;
             assert!(matches!(answer.status, 401 | 503), "{answer:#?}");
         }
-        // An unknown key may be a new one, so nobody can judge the token.
+        // An unknown key may be newly published, so the token can be neither accepted nor rejected.
         gate.cannot_verify("unknown", &unknown).await;
         gate.submit(&with_old).await.ok();
         gate.submit(&with_new).await.ok();
     }
     gate.process
-        .line("the keys of a provider stay as before: the answer is 500")
+        .line("cannot fetch a provider's keys; keeping any cached keys: unexpected response status 500")
         .await;
 
-    // A key that is no longer published stays valid for about as long as keys may be old.
+    // A withdrawn key stays valid for roughly the maximum key age.
     server.answer_keys(&key_set([&new]));
     gate.until(&with_old, 401).await;
     gate.submit(&with_new).await.ok();
 }
 
 #[tokio::test]
-async fn who_names_keys_that_nobody_has_causes_one_request_and_no_more() {
+async fn tokens_with_unknown_key_ids_cause_only_one_fetch() {
     let key = SigningKey::ed25519("ed", 1);
     let server = KeyServer::start(&key_set([&key])).await;
     let keys = json!({ "url": server.url(), "refetchSeconds": 3600 });
@@ -84,7 +84,7 @@ async fn who_names_keys_that_nobody_has_causes_one_request_and_no_more() {
             answer.is(Code::Unauthenticated);
         }
     }
-    // A token that names no key causes no request either.
+    // A token without a key ID does not cause a fetch either.
     let nameless = unnamed_token(&SigningKey::ed25519("garbage", 2));
     for _ in 0..50 {
         gate.refuses("nameless", &nameless, "signature").await;
@@ -93,7 +93,7 @@ async fn who_names_keys_that_nobody_has_causes_one_request_and_no_more() {
     gate.submit(&key.token(&claims())).await.ok();
 }
 
-/// The key set of a provider that names no key.
+/// Returns a key set whose key has no ID.
 fn unnamed(key: &SigningKey) -> Value {
     let mut keys = key_set([key]);
     keys["keys"][0].as_object_mut().unwrap().remove("kid");
@@ -105,7 +105,7 @@ fn unnamed_token(key: &SigningKey) -> String {
 }
 
 #[tokio::test]
-async fn a_key_without_a_name_changes_without_waiting_until_it_is_old() {
+async fn key_without_an_id_rotates_before_its_maximum_age() {
     let [old, new] = [SigningKey::ed25519("old", 1), SigningKey::ed25519("new", 2)];
     let server = KeyServer::start(&unnamed(&old)).await;
     let keys = json!({ "url": server.url(), "refetchSeconds": 1, "maxAgeSeconds": 3600 });
@@ -114,11 +114,11 @@ async fn a_key_without_a_name_changes_without_waiting_until_it_is_old() {
     gate.submit(&with_old).await.ok();
     server.answer_keys(&unnamed(&new));
     gate.until(&with_new, 201).await;
-    gate.refuses("taken back", &with_old, "signature").await;
+    gate.refuses("withdrawn key", &with_old, "signature").await;
 }
 
 #[tokio::test]
-async fn who_vouches_for_a_provider_changes_without_a_restart() {
+async fn provider_ca_certificates_reload_without_a_restart() {
     let directory = tempfile::tempdir().unwrap();
     let (old, new) = (Authority::new(), Authority::new());
     let (ca, next) = (
@@ -133,12 +133,12 @@ async fn who_vouches_for_a_provider_changes_without_a_restart() {
     let keys = json!({ "url": url, "caFile": ca, "refetchSeconds": 1 });
     let gate = Gate::open(&json!([provider("kc", ISSUER, &keys)])).await;
     let token = key.token(&claims());
-    gate.cannot_verify("a stranger", &token).await;
+    gate.cannot_verify("untrusted CA", &token).await;
     std::fs::rename(&next, &ca).unwrap();
     gate.until(&token, 201).await;
 }
 
-/// Serves keys under this certificate, and returns their address.
+/// Serves the keys over TLS with this certificate, and returns their URL.
 async fn encrypted(own: Certificate, keys: &Value) -> String {
     let files = Files {
         cert: own.cert,
@@ -161,9 +161,9 @@ async fn encrypted(own: Certificate, keys: &Value) -> String {
     format!("https://localhost:{port}/keys")
 }
 
-/// A refused file is read again and again, but the providers that it names are not asked again.
+/// A rejected file is reread repeatedly, but the keys of the providers in it are not fetched again.
 #[tokio::test]
-async fn a_faulty_provider_does_not_make_the_others_fetch_their_keys_again() {
+async fn invalid_provider_does_not_cause_other_providers_keys_to_be_refetched() {
     let [one, other] = [
         SigningKey::ed25519("one", 1),
         SigningKey::ed25519("other", 2),
@@ -177,7 +177,7 @@ async fn a_faulty_provider_does_not_make_the_others_fetch_their_keys_again() {
     let mut of_other = claims();
     of_other["iss"] = json!("https://other");
     let (with_one, with_other) = (one.token(&claims()), other.token(&of_other));
-    // The file is another one each time, and it is refused each time.
+    // The file is replaced, and rejected, on each iteration.
     for refusals in 1..=3 {
         let document = json!({ "providers": [by_url, faulty] });
         replace(&gate.file("providers.json"), &document);
@@ -190,18 +190,20 @@ async fn a_faulty_provider_does_not_make_the_others_fetch_their_keys_again() {
 }
 
 async fn refused_so_often(gate: &Gate, token: &str, refusals: usize) {
-    let stays = |line: &&String| line.contains("the identity providers stay as before");
+    let stays = |line: &&String| {
+        line.contains("cannot reload the identity providers; keeping the previous version")
+    };
     let asking = async {
         while gate.process.output().iter().filter(stays).count() < refusals {
             gate.refuses("no provider", token, "issuer").await;
         }
     };
     let asked = tokio::time::timeout(Duration::from_secs(30), asking).await;
-    assert!(asked.is_ok(), "the file is not refused {refusals} times");
+    assert!(asked.is_ok(), "the file was not rejected {refusals} times");
 }
 
 #[tokio::test]
-async fn without_keys_nobody_is_let_in() {
+async fn tokens_cannot_be_verified_until_keys_are_available() {
     let key = SigningKey::ed25519("ed", 1);
     let server = KeyServer::start(&key_set([&key])).await;
     server.answer_with("404 Not Found", "", "");
@@ -209,7 +211,7 @@ async fn without_keys_nobody_is_let_in() {
     let gate = Gate::open(&json!([provider("kc", ISSUER, &keys)])).await;
     let token = key.token(&claims());
     gate.cannot_verify("no keys", &token).await;
-    // The alert reads this number.
+    // The alert uses this metric.
     let metrics = caller::metrics(gate.world.address).await;
     let failed =
         r#"requests_turned_away_total{service="intake",interface="http",reason="failed"} 1"#;
@@ -219,7 +221,7 @@ async fn without_keys_nobody_is_let_in() {
 }
 
 #[tokio::test]
-async fn the_files_change_without_a_restart() {
+async fn key_and_provider_files_reload_without_a_restart() {
     let [one, other] = [
         SigningKey::ed25519("one", 1),
         SigningKey::ed25519("other", 2),
@@ -256,7 +258,7 @@ async fn the_files_change_without_a_restart() {
         .await
         .ok();
 
-    // A faulty file changes nothing. If the provider is removed, none of its principals is let in.
+    // An invalid file changes nothing. Once the provider is removed, its principals can no longer authenticate.
     replace(&gate.file("providers.json"), &json!({ "providers": 7 }));
     let nina = one.token(&with("sub", json!("nina")));
     let said = async {
@@ -264,7 +266,7 @@ async fn the_files_change_without_a_restart() {
             .process
             .output()
             .join("\n")
-            .contains("the identity providers stay as before")
+            .contains("cannot reload the identity providers; keeping the previous version")
         {
             gate.submit(&nina).await.ok();
         }

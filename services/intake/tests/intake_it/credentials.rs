@@ -19,7 +19,7 @@ async fn with_headers(world: &World, headers: &[(&str, &str)]) -> caller::Answer
 }
 
 #[tokio::test]
-async fn who_is_not_known_is_not_let_in() {
+async fn missing_or_invalid_credentials_are_rejected() {
     let world = World::alone().await;
     let sam = token("sam");
     let good = format!("Bearer {sam}");
@@ -35,7 +35,7 @@ async fn who_is_not_known_is_not_let_in() {
         vec![("authorization", format!("Bearer {}", sam.to_uppercase()))],
         vec![("authorization", "Bearer short".to_owned())],
         vec![("authorization", format!("Bearer {}", token("nobody")))],
-        // The hash in the file is no token.
+        // The hash stored in the file does not work as a token.
         vec![(
             "authorization",
             format!("Bearer {}", principals::token_hash(&sam)),
@@ -53,9 +53,9 @@ async fn who_is_not_known_is_not_let_in() {
             .collect();
         let answer = with_headers(&world, &headers).await;
         answer.is(Code::Unauthenticated);
-        // The answer gives the reason for refusing an invalid token, and none if there is no token.
+        // The challenge includes a reason if the token is invalid, but not if there is no token.
         let detail = answer.body["detail"].as_str().unwrap();
-        let challenge = if detail.starts_with("the token ") {
+        let challenge = if detail == "unknown token" || detail.starts_with("the token ") {
             format!("Bearer error=\"invalid_token\", error_description=\"{detail}\"")
         } else {
             "Bearer".to_owned()
@@ -84,7 +84,7 @@ async fn every_operation_needs_its_grant() {
         ("skill.disable", "skill.disable"),
         ("policy.activate", "policy.activate"),
     ] {
-        // The grant is checked before the input is looked at.
+        // The grant is checked before the input is validated.
         let answer = world
             .ask("guest", operation, &json!({ "nonsense": 1 }))
             .await;
@@ -96,9 +96,9 @@ async fn every_operation_needs_its_grant() {
     }
 }
 
-/// An outside planner may draft, and nothing else.
+/// An external planner can submit drafts and do nothing else.
 #[tokio::test]
-async fn a_draft_needs_only_the_grant_to_draft() {
+async fn submitting_a_draft_requires_only_the_draft_grant() {
     let world = World::alone().await;
     let unknown = "0198f3b1-0000-7000-8000-000000000000";
     let mut input = json!({ "executionId": unknown, "intentId": unknown });
@@ -119,7 +119,7 @@ async fn a_draft_needs_only_the_grant_to_draft() {
 }
 
 #[tokio::test]
-async fn an_agent_never_votes_whatever_its_credential_says() {
+async fn agent_cannot_vote_even_if_its_credential_has_the_grant() {
     let world = World::new().await.equipped().await;
     let (execution, _) = world.blocked(crate::cases::refund(), "refund").await;
     let vote = json!({ "executionId": execution, "stepId": "refund", "approvedBy": "bot" });
@@ -144,7 +144,7 @@ async fn an_agent_never_votes_whatever_its_credential_says() {
 }
 
 #[tokio::test]
-async fn a_name_that_is_not_ones_own_needs_a_grant() {
+async fn acting_as_another_principal_requires_a_grant() {
     let world = World::alone().await;
     let mut input = intent(echo());
     input["actorId"] = json!("ada");
@@ -162,7 +162,7 @@ async fn a_name_that_is_not_ones_own_needs_a_grant() {
 
 /// An agent stays an agent, even after its credential has expired.
 #[tokio::test]
-async fn a_lent_name_keeps_its_type_after_its_credential() {
+async fn impersonated_principal_keeps_its_type_after_its_credential_expires() {
     let mut gone = credential("bot", "agent", WORKSPACE, &["intent.submit"]);
     gone.not_after = Some(contracts::time::Timestamp::from_millis(1));
     let proxy = credential("proxy", "service", WORKSPACE, &["act-as", "intent.submit"]);
@@ -184,7 +184,7 @@ async fn a_lent_name_keeps_its_type_after_its_credential() {
 }
 
 #[tokio::test]
-async fn an_agent_does_not_become_a_person_by_a_name() {
+async fn agent_acting_as_a_user_remains_an_agent() {
     let agent = credential("bot", "agent", WORKSPACE, &["act-as", "intent.submit"]);
     let ada = credential("ada", "user", WORKSPACE, &["intent.submit"]);
     let document = Document {
@@ -204,7 +204,7 @@ async fn an_agent_does_not_become_a_person_by_a_name() {
 }
 
 #[tokio::test]
-async fn a_changed_file_counts_from_then_on() {
+async fn changes_to_the_principals_file_take_effect_without_a_restart() {
     let world = World::alone().await;
     world.submit(&intent(echo())).await.ok();
     let newcomer = Document {
@@ -227,7 +227,7 @@ async fn a_changed_file_counts_from_then_on() {
         .ask("newcomer", "intent.submit", &intent(echo()))
         .await
         .ok();
-    // A faulty file changes nothing, but a missing file lets nobody in.
+    // An invalid file changes nothing, but if the file is missing, every request is rejected.
     std::fs::write(&world.principals_file, "{ not json").unwrap();
     tokio::time::sleep(Duration::from_millis(1100)).await;
     world
@@ -260,7 +260,7 @@ async fn lets_in(principals: &Principals, who: &str) -> bool {
 }
 
 #[tokio::test]
-async fn nothing_configured_is_nobody() {
+async fn empty_configuration_authenticates_nobody() {
     let missing = Principals::load(Some(Path::new("/nonexistent/principals.json"))).unwrap();
     let none = Principals::load(None).unwrap();
     let empty = load("").unwrap();
@@ -273,7 +273,7 @@ async fn nothing_configured_is_nobody() {
 }
 
 #[test]
-fn a_faulty_file_is_an_error_that_names_the_fault() {
+fn invalid_principals_file_is_rejected_with_the_reason() {
     let one = |change: fn(&mut serde_json::Value)| {
         let mut entry = json!(credential("sam", "user", WORKSPACE, &[]));
         change(&mut entry);
@@ -316,11 +316,14 @@ fn a_faulty_file_is_an_error_that_names_the_fault() {
         error.contains("`sam` and `ada` have the same token"),
         "{error}"
     );
-    assert!(error.contains("`sam` has two types in `acme`"), "{error}");
+    assert!(
+        error.contains("`sam` has two different types in workspace `acme`"),
+        "{error}"
+    );
 }
 
 #[tokio::test]
-async fn an_agents_vote_is_taken_out_when_the_file_is_read() {
+async fn approve_grant_is_removed_from_agents_on_load() {
     let document = Document {
         principals: vec![credential(
             "bot",
@@ -345,7 +348,7 @@ async fn an_agents_vote_is_taken_out_when_the_file_is_read() {
 }
 
 #[test]
-fn a_token_is_as_long_as_its_bytes_say() {
+fn generated_tokens_are_random_and_64_characters_long() {
     let token = principals::token(System.random_bytes());
     assert_eq!(token.len(), 64);
     assert_ne!(token, principals::token(System.random_bytes()));

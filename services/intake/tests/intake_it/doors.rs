@@ -1,4 +1,4 @@
-//! The same request over HTTP and over NATS: one handler, one answer.
+//! Tests that a request gets the same response over HTTP and over NATS, since both use one handler.
 
 use std::{sync::LazyLock, time::Duration};
 
@@ -60,7 +60,7 @@ async fn over_nats(
     answer
 }
 
-/// Checks that the published description has a message with the status and headers of this answer.
+/// Asserts that the published AsyncAPI document has a message with this response's status and headers.
 fn check_described(operation: &str, answer: &Answer) {
     let message = match answer.status {
         200 | 201 => format!("answer.{operation}"),
@@ -83,20 +83,20 @@ fn check_described(operation: &str, answer: &Answer) {
     }
 }
 
-/// Returns the parts of an answer that do not depend on its time.
+/// Returns the parts of a response that do not depend on timing.
 fn lasting(answer: &Answer) -> (u16, Value) {
     let mut body = answer.body.clone();
     if let Some(members) = body.as_object_mut() {
         members.remove("position");
-        // Each verdict has a time of its own.
+        // Each verdict has its own timestamp.
         members.remove("verifiedAt");
-        // The execution may have moved on between the two answers.
+        // The execution may have progressed between the two responses.
         members.retain(|name, value| name != "status" || value.is_u64());
     }
     (answer.status, body)
 }
 
-/// Asks over HTTP and then over NATS, and returns the answer that both give.
+/// Sends the request over HTTP and then over NATS, asserts that the responses match, and returns one.
 async fn both(world: &World, who: &str, operation: &str, input: &Value) -> Answer {
     let http = world.ask(who, operation, input).await;
     let nats = over_nats(world, who, operation, input, &[]).await;
@@ -109,7 +109,7 @@ async fn both(world: &World, who: &str, operation: &str, input: &Value) -> Answe
 }
 
 #[tokio::test]
-async fn every_command_is_answered_alike() {
+async fn commands_return_the_same_response_over_http_and_nats() {
     let world = World::new().await.equipped().await;
     let by_hand = json!({
         "workspaceId": WORKSPACE, "text": "later", "draft": echo(), "start": "manual",
@@ -156,7 +156,7 @@ async fn every_command_is_answered_alike() {
 }
 
 #[tokio::test]
-async fn every_refusal_is_answered_alike() {
+async fn rejections_are_the_same_over_http_and_nats() {
     let world = World::new().await.equipped().await;
     let unknown = "00000000-0000-7000-8000-000000000007";
     let nowhere = |members: Value| {
@@ -246,7 +246,7 @@ async fn every_refusal_is_answered_alike() {
 }
 
 #[tokio::test]
-async fn one_key_is_one_execution_through_both_doors() {
+async fn idempotency_key_is_shared_between_http_and_nats() {
     let world = World::new().await;
     let input = intent(echo());
     let key = [("idempotency-key", "k-1")];
@@ -268,7 +268,7 @@ async fn one_key_is_one_execution_through_both_doors() {
 
 /// The subject identifies the caller, and no header can change that.
 #[tokio::test]
-async fn nobody_is_someone_else() {
+async fn authorization_header_cannot_override_the_nats_subject() {
     let world = World::new().await;
     let bearer = format!("Bearer {}", crate::world::token("sam"));
     let headers = [("authorization", bearer.as_str())];
@@ -283,7 +283,7 @@ async fn nobody_is_someone_else() {
 }
 
 #[tokio::test]
-async fn what_is_no_request_is_refused_as_over_http() {
+async fn malformed_nats_requests_are_rejected_as_over_http() {
     let world = World::new().await;
     let subject = |rest: &str| format!("cp.api.{rest}.intent.submit");
     let own = subject(&format!("{WORKSPACE}.sam"));
@@ -318,7 +318,7 @@ async fn what_is_no_request_is_refused_as_over_http() {
 }
 
 #[tokio::test]
-async fn services_are_found_and_counted() {
+async fn nats_service_discovery_reports_endpoints_and_statistics() {
     let world = World::new().await;
     over_nats(&world, "sam", "intent.submit", &intent(echo()), &[])
         .await
@@ -355,13 +355,13 @@ async fn services_are_found_and_counted() {
     let submit = &stats["endpoints"][0];
     assert_eq!(submit["num_requests"], 2);
     assert_eq!(submit["num_errors"], 1);
-    assert_eq!(submit["last_error"], "FORBIDDEN: grant missing");
+    assert_eq!(submit["last_error"], "FORBIDDEN: permission denied");
     assert!(submit["average_processing_time"].as_u64().unwrap() > 0);
 }
 
 /// The list of operations is public, so it needs no credential.
 #[tokio::test]
-async fn what_is_served_is_published() {
+async fn api_descriptions_are_served_without_authentication() {
     let world = World::alone().await;
     let document = caller::get(world.address, "/openapi.json").await;
     assert_eq!(document.ok(), &registry::openapi::document());
@@ -374,7 +374,7 @@ async fn what_is_served_is_published() {
         .is(Code::MethodNotAllowed);
 }
 
-/// Sends a request of `who` to the path of a resource.
+/// Posts to a resource path as `who`.
 async fn at(world: &World, who: &str, path: &str, input: &Value) -> Answer {
     let bearer = format!("Bearer {}", crate::world::token(who));
     let headers = [
@@ -386,7 +386,7 @@ async fn at(world: &World, who: &str, path: &str, input: &Value) -> Answer {
 }
 
 #[tokio::test]
-async fn a_resource_is_the_same_command() {
+async fn resource_routes_run_the_same_commands() {
     let world = World::new().await.equipped().await;
     let submitted = at(&world, "sam", "/v1/intents", &intent(echo())).await;
     assert_eq!(submitted.status, 201, "{submitted:#?}");
