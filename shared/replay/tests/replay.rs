@@ -1,5 +1,4 @@
-//! Replay of histories that the real deciders made. Untouched histories come out clean, and changed
-//! ones do not.
+//! Replays histories produced by the real deciders. Untouched histories must pass, and modified ones must fail.
 
 #![allow(
     clippy::unwrap_used,

@@ -107,7 +107,7 @@ async fn a_signal_excludes_its_sender_only_from_steps_that_use_its_data() {
     let misspelt = shop.signal("Quoted", "grace", json!(1)).await.unwrap_err();
     assert_eq!(
         misspelt.to_string(),
-        "no step waits for the signal `Quoted`: the plan expects `quoted`"
+        "no step is waiting for the signal `Quoted`: the plan expects `quoted`"
     );
 
     shop.signal("quoted", "grace", json!(4000)).await.unwrap();

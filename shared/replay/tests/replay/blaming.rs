@@ -1,4 +1,4 @@
-//! Replay names every change of an export at the changed line or event, and nowhere else.
+//! Replay reports each modification of an export at the modified line or event, and nowhere else.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::subject::AggregateId;
@@ -22,7 +22,7 @@ async fn refund() -> Copy {
     Copy::of(&world.journal).await
 }
 
-/// The differences that replay finds, or the number of the line that it cannot read.
+/// Returns the differences that replay finds, or the number of the line that it cannot read.
 async fn found(text: &str) -> Result<Vec<Difference>, u64> {
     let file = written(text);
     match replay::run(Source::File(file.path.clone()), &Selection::All).await {
@@ -32,7 +32,7 @@ async fn found(text: &str) -> Result<Vec<Difference>, u64> {
     }
 }
 
-/// Places of the differences that report an event as changed or missing.
+/// Returns the locations of the differences that report an event as modified or missing.
 fn blamed(differences: &[Difference]) -> Vec<(String, u64)> {
     let said = differences.iter().filter(|found| {
         matches!(
@@ -70,7 +70,7 @@ const WITHIN: [Change; 5] = [
 ];
 
 #[tokio::test]
-async fn a_changed_event_is_named_and_not_the_next_one() {
+async fn a_modified_event_is_reported_instead_of_its_successor() {
     let copy = refund().await;
     let aggregate = |line: &Line| -> AggregateId { subject(line).aggregate };
     for old in [false, true] {
@@ -85,8 +85,7 @@ async fn a_changed_event_is_named_and_not_the_next_one() {
             for (number, change) in WITHIN.iter().enumerate() {
                 let mut changed = copy.clone();
                 change(&mut changed.lines[index]);
-                // Only the check in its own line vouches for the last event of a history, and old
-                // exports have no checks.
+                // The last event of a history is protected only by its line's `check`, which old exports lack.
                 if changed.lines[index] == *line || old && follow == 0 {
                     continue;
                 }
@@ -102,7 +101,7 @@ async fn a_changed_event_is_named_and_not_the_next_one() {
 }
 
 #[tokio::test]
-async fn a_line_that_says_another_place_is_named() {
+async fn a_line_with_a_wrong_stream_or_sequence_is_reported() {
     let copy = refund().await;
     let changes: [Change; 5] = [
         |line| line.sequence += 1,
@@ -131,7 +130,7 @@ async fn a_line_that_says_another_place_is_named() {
 }
 
 #[tokio::test]
-async fn a_changed_subject_is_named_where_it_stands() {
+async fn a_modified_subject_is_reported_at_its_position() {
     let copy = refund().await.without_checks();
     let lines = copy.lines.iter().enumerate();
     let of_execution = lines.filter(|(_, line)| line.stream == "CONTROL_PLANE_00");
@@ -144,7 +143,7 @@ async fn a_changed_subject_is_named_where_it_stands() {
         let first = &differences[0];
         assert_eq!(first.place.sequence, line.sequence, "{differences:#?}");
         assert_eq!(first.what, What::Id, "{differences:#?}");
-        // The event is also reported as missing at its former place.
+        // The event is also reported as missing at its original version.
         let lacking = differences.iter().filter(|it| it.what == What::Version);
         let lacking: Vec<u64> = lacking.map(|it| it.place.version).collect();
         let is_last = index + 1 == copy.lines.len();
@@ -153,7 +152,7 @@ async fn a_changed_subject_is_named_where_it_stands() {
 }
 
 #[tokio::test]
-async fn lines_that_are_missing_moved_or_put_in_are_named() {
+async fn missing_moved_and_inserted_lines_are_reported() {
     let copy = refund().await;
     let last = copy.lines.len() - 1;
     let catalogue = copy.lines.iter();
@@ -178,9 +177,9 @@ async fn lines_that_are_missing_moved_or_put_in_are_named() {
     }
 }
 
-/// Editors and shells save files in several forms.
+/// Editors and shells save files with different encodings and line endings.
 #[tokio::test]
-async fn a_file_is_the_same_however_it_was_saved() {
+async fn an_export_is_readable_in_common_encodings_and_line_endings() {
     let copy = refund().await;
     let text = copy.text();
     let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
@@ -203,7 +202,7 @@ async fn a_file_is_the_same_however_it_was_saved() {
 }
 
 #[tokio::test]
-async fn a_line_that_was_cut_or_broken_is_named() {
+async fn a_truncated_or_corrupt_line_is_reported() {
     let text = refund().await.text();
     let lines: Vec<&str> = text.lines().collect();
     for index in 1..lines.len() {

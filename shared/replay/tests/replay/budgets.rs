@@ -31,7 +31,7 @@ fn charge_then_ship(minor: i64) -> Value {
     ])
 }
 
-/// The total after each event of the budget, in minor units.
+/// Returns the total after each budget event, in minor units.
 async fn totals(shop: &Shop) -> Vec<i64> {
     let entries = shop
         .world
@@ -152,7 +152,7 @@ async fn a_correction_changes_the_plan_total_of_later_steps() {
 }
 
 #[tokio::test]
-async fn replay_finds_a_total_that_does_not_follow_from_the_budget() {
+async fn replay_detects_a_total_that_does_not_match_the_budget() {
     let shop = Shop::open(
         BUDGET,
         limits(),
@@ -160,7 +160,7 @@ async fn replay_finds_a_total_that_does_not_follow_from_the_budget() {
         completing(&["charge", "ship"]),
     )
     .await;
-    // The budget is consistent in itself, and the verdict is too, but they disagree.
+    // The budget and the verdict are each internally consistent, but they disagree with each other.
     let mut copy = Copy::of(&shop.world.journal).await;
     let mut subjects = copy.lines.iter().map(crate::copies::subject);
     let budget = subjects
@@ -209,7 +209,7 @@ fn a_total_of_an_earlier_release_is_imported_once_and_again_if_it_grows() {
 }
 
 #[tokio::test]
-async fn a_list_that_needs_approval_is_added_up_before_anyone_is_asked() {
+async fn a_list_that_needs_approval_is_totaled_before_approval_is_requested() {
     let policies = format!(
         r#"{}
 @id("most") forbid (principal, action, resource == SkillAction::"shop/charge")

@@ -1,4 +1,4 @@
-//! Histories that the real deciders make.
+//! Histories produced by the real deciders.
 
 use contracts::{
     ids::ExecutionId,
@@ -28,7 +28,7 @@ fn refund_worker() -> Worker {
         .answers("refund", json!({ "refundId": "R-1" }))
 }
 
-/// A refund by a playbook, with a step whose inputs come from another, a second verdict and a vote.
+/// Runs a refund playbook that includes a step with inputs from another step, a second verdict and a vote.
 pub async fn refund(world: &mut World, key: &str) -> ExecutionId {
     let Value::Object(metadata) = refund_metadata() else {
         unreachable!()
@@ -79,13 +79,13 @@ pub fn lookups_draft(count: usize) -> Value {
     json!({ "steps": steps })
 }
 
-/// Every course that an execution can take under these rules.
+/// Runs every path that an execution can take under these rules.
 pub async fn all(world: &mut World) {
     refund(world, "first").await;
     echo(world, 1).await;
 
-    // An intent with a faulty draft, and one for which an outside planner offers a faulty draft and
-    // then a good one.
+    // An intent with an invalid draft, and one for which an external planner offers an invalid draft and then a
+    // valid one.
     let faulty = json!({ "steps": [{ "id": "x", "uses": "nothing/such", "with": {} }] });
     let id = world.submit(2, "faulty", Some(faulty.clone())).await;
     rests_as(world, id, Worker::idle(), Status::Rejected).await;
@@ -106,7 +106,7 @@ pub async fn all(world: &mut World) {
         .answers("l1", found())
         .answers("l2", found());
     rests_as(world, id, worker, Status::Completed).await;
-    // Nobody offers a draft in time.
+    // No draft is offered before the timeout.
     let id = world.submit(4, "something else", None).await;
     rests_as(world, id, Worker::idle(), Status::AwaitingDraft).await;
     world.wait(id).await;
@@ -122,7 +122,7 @@ pub async fn all(world: &mut World) {
         .await;
     rests_as(world, id, Worker::idle(), Status::Rejected).await;
 
-    // One step is skipped by its condition, and another because it needs that one.
+    // One step is skipped by its condition, and another because it depends on the skipped step.
     let echo = |id: &str, more: Value| {
         let mut step = json!({ "id": id, "uses": "core.echo/echo", "with": {} });
         if let (Value::Object(step), Value::Object(more)) = (&mut step, more) {
@@ -147,7 +147,7 @@ pub async fn all(world: &mut World) {
         .await;
     rests_as(world, id, Worker::idle(), Status::Completed).await;
 
-    // Everything is held back for a while.
+    // A hold temporarily stops all steps.
     world.hold().await;
     let hello = json!({ "steps": [{ "id": "hello", "uses": "core.echo/echo", "with": {} }] });
     let id = world.submit(7, "say hello later", Some(hello)).await;
@@ -208,7 +208,7 @@ async fn by_people(world: &mut World) {
         .await;
     rests_as(world, id, Worker::idle(), Status::Failed).await;
 
-    // Cancelled during a call, whose result still counts.
+    // Cancelled during a call. The call's result is still recorded.
     let id = world.submit(13, "look up", Some(lookups_draft(1))).await;
     rests_as(world, id, Worker::idle(), Status::Running).await;
     world
@@ -219,7 +219,7 @@ async fn by_people(world: &mut World) {
     world.restart_executor();
     rests_as(world, id, Worker::idle(), Status::Failed).await;
 
-    // Judged again, then started by hand.
+    // Verified again, then started manually.
     let manual = Submission {
         draft: Some(lookups_draft(1)),
         start: Start::Manual,
@@ -254,7 +254,7 @@ async fn by_people(world: &mut World) {
     )
     .await;
 
-    // Nobody starts this one in time.
+    // This execution is not started before the timeout.
     let id = world
         .submit_keyed(
             "never",
@@ -278,7 +278,7 @@ async fn by_people(world: &mut World) {
 }
 
 async fn by_failures(world: &mut World) {
-    // Tried again, then given up.
+    // Retried until no attempts remain.
     let id = world.submit(20, "refund this", Some(refund_draft(2))).await;
     rests_as(world, id, Worker::idle(), Status::Blocked).await;
     world.approve(id, "refund", grace()).await;
@@ -298,8 +298,8 @@ async fn by_failures(world: &mut World) {
     )
     .await;
 
-    // The executor dies twice with calls under way. The next one comes in time for the first calls,
-    // and after the time-out of the others.
+    // The executor crashes twice with calls in flight. It restarts before the first calls time out, and after the
+    // remaining calls have timed out.
     let id = world.submit(21, "look up", Some(lookups_draft(3))).await;
     rests_as(world, id, Worker::idle(), Status::Running).await;
     world.restart_executor();
@@ -319,7 +319,7 @@ async fn by_failures(world: &mut World) {
         rests_as(world, id, worker, status).await;
     }
 
-    // The executor forgets its own calls twice: once before they have timed out, and once after.
+    // The executor loses track of its own calls twice: once before they time out, and once after.
     let id = world.submit(24, "look up", Some(lookups_draft(2))).await;
     rests_as(world, id, Worker::idle(), Status::Running).await;
     world.lose_sight();
@@ -332,7 +332,7 @@ async fn by_failures(world: &mut World) {
         .await;
     rests_as(world, id, Worker::idle(), Status::Failed).await;
 
-    // The policy changes while a vote is awaited, and then the skill is disabled.
+    // The policy changes while an approval is pending, and then the skill is disabled.
     let id = world.submit(22, "refund this", Some(refund_draft(1))).await;
     rests_as(world, id, Worker::idle(), Status::Blocked).await;
     let mut other = bundle();
@@ -346,7 +346,7 @@ async fn by_failures(world: &mut World) {
     world.activate(bundle()).await;
     world.install("1.0.1").await;
 
-    // The deadline passes while it runs.
+    // The deadline passes while the execution is running.
     let late = Submission {
         draft: Some(lookups_draft(2)),
         deadline_at: Some(world.in_ms(1_000)),
@@ -365,7 +365,7 @@ async fn by_failures(world: &mut World) {
     world.restart_executor();
     rests_as(world, id, Worker::idle(), Status::Failed).await;
 
-    // A worker answers with something that its action does not declare. The executor turns it into a failure.
+    // A worker returns an output that does not match the action's schema. The executor records a failure.
     let id = world.submit(23, "look up", Some(lookups_draft(1))).await;
     rests_as(
         world,

@@ -1,5 +1,5 @@
-//! Replay that checks only the chain and the folds. It finds the faults that these show, and says
-//! what it has not checked.
+//! Chain-only replay, which checks the hash chain and the folds. It detects the errors that these reveal and
+//! reports what it did not check.
 
 use std::time::Duration;
 
@@ -38,16 +38,16 @@ async fn refund() -> (Copy, AggregateId) {
     (copy, AggregateId::execution(workspace(), id))
 }
 
-/// The kind of every difference, and the version at which it was found.
+/// Returns the kind of each difference and the version at which it was found.
 fn found(report: &Report) -> Vec<(What, u64)> {
     let found = report.differences.iter();
     found.map(|it| (it.what, it.place.version)).collect()
 }
 
-const NOT_LOOKED_AT: &str = "decisions were not re-derived: whether they are right is not known";
+const NOT_LOOKED_AT: &str = "decisions were not re-derived, so their correctness was not checked";
 
 #[tokio::test]
-async fn a_whole_log_is_whole_and_what_was_not_looked_at_is_said() {
+async fn an_intact_log_passes_and_the_report_says_what_was_not_checked() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
     let copy = Copy::of(&world.journal).await;
@@ -70,7 +70,7 @@ async fn a_whole_log_is_whole_and_what_was_not_looked_at_is_said() {
 }
 
 #[tokio::test]
-async fn it_reads_the_log_itself() {
+async fn chain_only_replay_reads_the_live_log() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
     let options = Options {
@@ -96,7 +96,7 @@ async fn it_reads_the_log_itself() {
 }
 
 #[tokio::test]
-async fn a_broken_chain_is_found() {
+async fn a_broken_chain_is_detected() {
     let (mut copy, refund) = refund().await;
     let version = copy.change(&refund, EventName::PlanVerified, |event| {
         event["verdict"] = json!("autonomous");
@@ -115,7 +115,7 @@ async fn a_broken_chain_is_found() {
 }
 
 #[tokio::test]
-async fn a_fork_is_found() {
+async fn a_fork_is_detected() {
     let (mut copy, refund) = refund().await;
     let mut forked = copy.clone();
     forked.change(&refund, EventName::PlanCompiled, |event| {
@@ -132,7 +132,7 @@ async fn a_fork_is_found() {
 }
 
 #[tokio::test]
-async fn a_hole_is_found() {
+async fn a_gap_is_detected() {
     let (mut copy, refund) = refund().await;
     let gone = copy.line(&refund, EventName::PlanVerified).clone();
     copy.lines.retain(|line| *line != gone);
@@ -148,7 +148,7 @@ async fn a_hole_is_found() {
 }
 
 #[tokio::test]
-async fn an_event_that_is_illegal_after_the_one_before_is_found() {
+async fn an_illegal_transition_is_detected() {
     let (mut copy, refund) = refund().await;
     let version = copy.change(&refund, EventName::ExecutionCompleted, |event| {
         event["runId"] = json!(format!("{}:2", refund.id()));
@@ -162,7 +162,7 @@ async fn an_event_that_is_illegal_after_the_one_before_is_found() {
 }
 
 #[tokio::test]
-async fn nothing_follows_the_end() {
+async fn an_event_after_the_final_event_is_illegal() {
     let (mut copy, refund) = refund().await;
     let mut more = copy.line(&refund, EventName::ExecutionCompleted).clone();
     let version = subject(&more).version;
@@ -180,9 +180,9 @@ async fn nothing_follows_the_end() {
     }
 }
 
-/// Only a replay that derives the decision again finds this fault.
+/// Only a replay that re-derives the decision detects this error.
 #[tokio::test]
-async fn a_wrong_decision_is_not_found() {
+async fn a_wrong_decision_is_not_detected() {
     let (mut copy, refund) = refund().await;
     copy.change(&refund, EventName::StepJudged, |event| {
         event["facts"]["amount"]["minor"] = json!(1);
@@ -197,9 +197,9 @@ async fn a_wrong_decision_is_not_found() {
     assert_eq!(everything.exit_code(), 1);
 }
 
-/// The number of threads changes neither the differences nor their order, which is that of the log.
+/// The thread count affects neither the differences nor their order, which follows the log.
 #[tokio::test]
-async fn any_number_of_threads_finds_the_same() {
+async fn the_report_does_not_depend_on_the_thread_count() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
     let mut copy = Copy::of(&world.journal).await;
@@ -222,7 +222,7 @@ async fn any_number_of_threads_finds_the_same() {
 }
 
 #[test]
-fn how_far_it_is_is_told_with_the_rate_and_what_is_left() {
+fn progress_shows_the_rate_and_the_remaining_time() {
     let told = |done, of, secs| Progress { done, of }.after(Duration::from_secs(secs));
     assert_eq!(told(0, 10, 1), "0 of 10 events");
     assert_eq!(told(500, 1_500, 2), "500 of 1500 events, 250/s, 4 s left");

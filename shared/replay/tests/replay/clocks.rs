@@ -1,4 +1,4 @@
-//! Wrong clocks and paused processes. Replay must not raise an alarm because of them.
+//! Clock skew and paused processes must not cause replay to report differences.
 
 use contracts::{event::Service, ids::ExecutionId, plan::Status};
 
@@ -12,7 +12,7 @@ use crate::{
 
 const HOUR_MS: i64 = 60 * 60 * 1000;
 
-/// The services that decide on an execution.
+/// The services that make decisions for an execution.
 const SERVICES: [Service; 4] = [
     Service::Intake,
     Service::Planner,
@@ -44,8 +44,8 @@ async fn is_looked_up(world: &mut World, id: ExecutionId) {
     assert_eq!(state.status(), Some(Status::Completed));
 }
 
-/// Checks that replay finds nothing. With the services' clocks alone it must find something, or the
-/// case would show nothing.
+/// Checks that replay finds no differences. With only the services' timestamps it must find some, or the test would
+/// prove nothing.
 async fn check(world: &World) {
     let copy = Copy::of(&world.journal).await;
     let report = copy.replay().await;
@@ -78,10 +78,10 @@ async fn all_clocks_go_back_an_hour_after_the_policy_has_changed() {
 }
 
 #[tokio::test]
-async fn the_policy_changes_by_a_clock_an_hour_back() {
+async fn the_policy_is_changed_by_services_whose_clocks_are_an_hour_behind() {
     let mut world = World::new(1).await;
-    // No event is dated before the previous event of its aggregate. The time that passes here
-    // leaves room for clocks that go back.
+    // An event's timestamp never precedes the previous event of its aggregate. Advancing the time here leaves room
+    // to set the clocks back.
     world.pass(2 * HOUR_MS.unsigned_abs());
     let id = looks_up(&mut world, 1).await;
     is_looked_up(&mut world, id).await;
@@ -93,7 +93,7 @@ async fn the_policy_changes_by_a_clock_an_hour_back() {
 
 /// The event's `ce-time` is early enough, so it does not matter that the broker stored it late.
 #[tokio::test]
-async fn a_service_stands_still_for_two_minutes_before_it_appends() {
+async fn a_service_pauses_for_two_minutes_before_it_appends() {
     let mut world = World::new(1).await;
     let id = stands_still(&mut world, Pause::BeforeAppending).await;
     is_looked_up(&mut world, id).await;
@@ -102,7 +102,7 @@ async fn a_service_stands_still_for_two_minutes_before_it_appends() {
 }
 
 #[tokio::test]
-async fn a_service_stands_still_for_two_minutes_while_it_asks_for_its_facts() {
+async fn a_service_pauses_for_two_minutes_while_it_loads_its_facts() {
     let mut world = World::new(1).await;
     let id = stands_still(&mut world, Pause::BeforeDeciding).await;
     is_looked_up(&mut world, id).await;
@@ -110,7 +110,7 @@ async fn a_service_stands_still_for_two_minutes_while_it_asks_for_its_facts() {
 }
 
 #[tokio::test]
-async fn a_service_whose_clock_is_an_hour_ahead_stands_still_as_well() {
+async fn a_service_whose_clock_is_an_hour_ahead_also_pauses() {
     let mut world = World::new(1).await;
     world.step_clock(Service::Executor, HOUR_MS);
     let id = stands_still(&mut world, Pause::BeforeAppending).await;
@@ -118,11 +118,11 @@ async fn a_service_whose_clock_is_an_hour_ahead_stands_still_as_well() {
     check(&world).await;
 }
 
-/// Pauses the services at four decisions: the verifier, then the executor, the next verdict, and a start.
+/// Pauses the services at four decisions: the verifier's, the executor's, the next verdict, and a step start.
 async fn stands_still(world: &mut World, pause: Pause) -> ExecutionId {
     let draft = Some(cases::lookups_draft(2));
     let id = world.submit(1, "look up", draft).await;
-    // The planner decides without a change of policies.
+    // The policies do not change while the planner decides.
     world
         .decide_with_pause(id, pause, async |_: &mut World| {})
         .await;
@@ -137,9 +137,9 @@ async fn stands_still(world: &mut World, pause: Pause) -> ExecutionId {
     id
 }
 
-/// The request for a draft does not name the catalogue that it was decided on.
+/// A draft request does not record which catalog it was based on.
 #[tokio::test]
-async fn a_decision_that_names_no_catalogue_is_found_at_the_brokers_time() {
+async fn the_broker_timestamp_selects_the_catalog_if_a_decision_records_none() {
     let mut world = World::new(1).await;
     world.disable_skill().await;
     world.step_clock(Service::Planner, HOUR_MS);

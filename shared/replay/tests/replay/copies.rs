@@ -1,4 +1,4 @@
-//! An export of the log that a test can change, and seal again as if it had been written that way.
+//! An export of the log that a test can modify and then reseal, as if it had been written that way.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -42,7 +42,7 @@ impl Copy {
         }
     }
 
-    /// Changes the payload of the first event with this name in an aggregate, and returns its version.
+    /// Modifies the payload of the aggregate's first event with this name, and returns the event's version.
     #[track_caller]
     pub fn change(
         &mut self,
@@ -72,7 +72,7 @@ impl Copy {
             .unwrap_or_else(|| panic!("{aggregate} has no `{name}`"))
     }
 
-    /// Chains every event to the one that now precedes it.
+    /// Recomputes the hash chain, linking each event to its current predecessor.
     pub fn reseal(&mut self) {
         let mut hashes = BTreeMap::new();
         for line in &mut self.lines {
@@ -90,7 +90,7 @@ impl Copy {
         }
     }
 
-    /// The copy in the form of earlier exports, which did not hold the broker's times.
+    /// Returns the copy in the older export format that has no broker timestamps.
     pub fn without_stored_times(&self) -> Self {
         let mut copy = self.without_checks();
         for line in &mut copy.lines {
@@ -99,7 +99,7 @@ impl Copy {
         copy
     }
 
-    /// The copy in the form of earlier exports, whose lines had no checks.
+    /// Returns the copy in the older export format that has no per-line checks.
     pub fn without_checks(&self) -> Self {
         let mut copy = self.clone();
         for line in &mut copy.lines {
@@ -108,7 +108,7 @@ impl Copy {
         copy
     }
 
-    /// Adds a line after the last one of its stream.
+    /// Appends a line to its stream.
     pub fn push(&mut self, mut line: Line) {
         let stream = StreamId::named(&line.stream).unwrap();
         line.sequence = self.header.positions.get(stream) + 1;

@@ -1,11 +1,11 @@
-//! Counts are printed with the singular or the plural of their noun.
+//! Counts are printed with the correct singular or plural noun.
 
 use contracts::wording::count;
 use expect_test::expect;
 use replay::report::{Report, Summary};
 
 #[test]
-fn one_is_not_told_as_many() {
+fn a_count_of_one_uses_the_singular() {
     for (number, noun, told) in [
         (0, "execution", "0 executions"),
         (1, "execution", "1 execution"),
@@ -20,7 +20,7 @@ fn one_is_not_told_as_many() {
 }
 
 #[test]
-fn a_replay_of_one_execution_tells_of_one() {
+fn the_report_for_one_execution_uses_the_singular() {
     let one = Summary {
         executions: 1,
         other_aggregates: 1,

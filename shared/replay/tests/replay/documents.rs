@@ -1,4 +1,4 @@
-//! Documents that the world is set up with: a bundle that trusts one publisher, and that publisher's skill.
+//! Fixtures for the test world: a bundle that trusts one publisher, and that publisher's skill.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use skills::{
 
 const SIGNER: [u8; 32] = [7; 32];
 
-/// The shipped bundle, with trust in the publisher `acme`.
+/// Returns the default bundle, extended to trust the publisher `acme`.
 pub fn bundle() -> Bundle {
     Bundle {
         trust: Trust {
@@ -80,7 +80,7 @@ pub fn manifest(version: &str) -> SkillManifest {
     }))
 }
 
-/// The signed manifest of a skill of `acme`.
+/// Returns the signed manifest of a skill published by `acme`.
 pub fn signed(skill: &Value) -> SkillManifest {
     let manifest: SkillManifest = serde_json::from_value(json!({
         "schemaVersion": "1.0.0",

@@ -1,4 +1,4 @@
-//! Forged histories in which every event fits the one before it.
+//! Forged histories in which every event is consistent with its predecessor.
 
 use contracts::{
     bundle::Bundle,
@@ -28,8 +28,7 @@ fn recorded(line: &Line) -> Recorded {
     line.clone().entry().unwrap().recorded.unwrap()
 }
 
-/// Replaces the verdict on a plan by the one that the verifier would have given on the catalogue as
-/// it was at `sequence`.
+/// Replaces a plan's verdict with the one that the verifier would have given for the catalog at `sequence`.
 fn judge_on(copy: &mut Copy, aggregate: &AggregateId, sequence: u64) {
     let mut catalogue = Catalogue::empty();
     let mut state = Execution::empty();
@@ -88,7 +87,7 @@ fn stricter() -> Bundle {
     stricter
 }
 
-/// Checks that replay names the forgery, even if it knows only the services' times.
+/// Checks that replay reports the forgery, even with only the services' timestamps.
 async fn check(copy: &Copy, is_named: &str) {
     for copy in [copy.clone(), copy.without_stored_times()] {
         let report = copy.replay().await;
@@ -110,7 +109,7 @@ async fn untouched(world: &World) -> Copy {
 }
 
 #[tokio::test]
-async fn a_verdict_by_a_bundle_that_had_been_replaced() {
+async fn a_verdict_from_a_replaced_bundle_is_detected() {
     for wrong_ms in [0, HOUR_MS, 24 * HOUR_MS] {
         let mut world = World::new(1).await;
         let sequence = Copy::of(&world.journal).await.lines.len() as u64;
@@ -124,13 +123,13 @@ async fn a_verdict_by_a_bundle_that_had_been_replaced() {
             &AggregateId::execution(workspace(), id),
             sequence,
         );
-        check(&copy, "had long been stored").await;
+        check(&copy, "was stored long before the decision").await;
     }
 }
 
 /// Everything happens within a second, so the clocks prove nothing.
 #[tokio::test]
-async fn a_verdict_by_a_bundle_that_its_plan_had_seen_replaced() {
+async fn a_verdict_from_an_older_catalog_than_its_plan_is_detected() {
     let mut world = World::new(1).await;
     let sequence = Copy::of(&world.journal).await.lines.len() as u64;
     world.activate(stricter()).await;
@@ -138,11 +137,11 @@ async fn a_verdict_by_a_bundle_that_its_plan_had_seen_replaced() {
     let mut copy = untouched(&world).await;
     let aggregate = AggregateId::execution(workspace(), id);
     judge_on(&mut copy, &aggregate, sequence);
-    check(&copy, "an event before it on catalogue").await;
+    check(&copy, "an earlier event used catalog").await;
 }
 
 #[tokio::test]
-async fn a_verdict_by_a_bundle_that_was_activated_later() {
+async fn a_verdict_from_a_bundle_activated_later_is_detected() {
     let mut world = World::new(1).await;
     let id = cases::refund(&mut world, "a").await;
     world.pass(HOUR_MS);
@@ -150,11 +149,11 @@ async fn a_verdict_by_a_bundle_that_was_activated_later() {
     let mut copy = untouched(&world).await;
     let end = copy.header.positions.get(StreamId::Catalogue);
     judge_on(&mut copy, &AggregateId::execution(workspace(), id), end);
-    check(&copy, "not stored until long after").await;
+    check(&copy, "was stored long after the decision").await;
 }
 
 #[tokio::test]
-async fn an_execution_or_a_withdrawal_that_is_gone_whole() {
+async fn a_deleted_execution_or_skill_withdrawal_is_detected() {
     let mut world = World::new(1).await;
     let id = cases::echo(&mut world, 1).await;
     world.disable_skill().await;
@@ -175,7 +174,7 @@ async fn an_execution_or_a_withdrawal_that_is_gone_whole() {
         assert_eq!(report.exit_code(), 1, "{report}");
         let (first, last) = (&lines[0], &lines[lines.len() - 1]);
         let missing = format!(
-            "`{}` lacks {} to {}",
+            "`{}` is missing sequence numbers {} to {}",
             first.stream, first.sequence, last.sequence
         );
         let found = report
@@ -187,7 +186,7 @@ async fn an_execution_or_a_withdrawal_that_is_gone_whole() {
 }
 
 #[test]
-fn a_bundle_under_the_hash_of_another_is_refused() {
+fn a_bundle_with_the_hash_of_another_bundle_is_rejected() {
     let at = "2026-03-02T08:00:00Z".parse().unwrap();
     let mut lax = bundle();
     lax.thresholds.insert("anything".to_owned(), 1);
@@ -220,7 +219,7 @@ fn a_bundle_under_the_hash_of_another_is_refused() {
         Event::PolicyActivated(_)
     ));
     let Event::PolicyRefused(refused) = answer(lax, bundle().hash().unwrap()) else {
-        panic!("it was activated");
+        panic!("the bundle was activated");
     };
     assert_eq!(refused.findings[0].code, "BUNDLE_HASH_MISMATCH");
 }

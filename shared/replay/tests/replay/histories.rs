@@ -6,7 +6,7 @@ use replay::{Selection, Source};
 use crate::{cases, copies::Copy, world::World};
 
 #[tokio::test]
-async fn everything_the_deciders_write_comes_out_as_it_was_recorded() {
+async fn all_decider_output_replays_without_differences() {
     let mut world = World::new(1).await;
     cases::all(&mut world).await;
 
@@ -20,9 +20,9 @@ async fn everything_the_deciders_write_comes_out_as_it_was_recorded() {
     assert!(summary.decisions > 100, "{report}");
 }
 
-/// Makes sure that the histories above have every event that a decider writes.
+/// Ensures that the histories above contain every event type that a decider writes.
 #[tokio::test]
-async fn the_histories_hold_every_event_that_has_a_decider() {
+async fn the_histories_contain_every_event_that_has_a_decider() {
     let mut world = World::new(1).await;
     cases::all(&mut world).await;
     let copy = Copy::of(&world.journal).await;
@@ -63,7 +63,7 @@ async fn the_histories_hold_every_event_that_has_a_decider() {
 }
 
 #[tokio::test]
-async fn one_execution_is_replayed_from_the_log_itself() {
+async fn a_single_execution_is_replayed_from_the_live_log() {
     let mut world = World::new(4).await;
     let id = cases::refund(&mut world, "one").await;
     cases::echo(&mut world, 1).await;

@@ -1,4 +1,4 @@
-//! Limits over time, from the request to the replay: what counts, when it counts, and what people are asked.
+//! Budgets, from submission to replay: which steps count, when they count, and when approval is required.
 
 use std::fmt::Write as _;
 
@@ -23,7 +23,7 @@ use crate::{
 
 const HOUR: u64 = 3_600_000;
 
-/// An agent refunds at most 500 EUR a day by itself; above that a person decides.
+/// An agent may refund up to 500 EUR a day automatically. Anything above that requires approval.
 const REFUNDS: &str = r#"
 @id("a-person-decides") permit (principal, action == Action::"runAssisted", resource);
 @id("little-a-day") permit (principal, action == Action::"runAutonomous", resource)
@@ -83,7 +83,7 @@ async fn history(world: &World, id: ExecutionId) -> Vec<Recorded> {
     history.map(|(_, recorded)| recorded).collect()
 }
 
-/// What became of an execution, and each verdict on its step.
+/// Returns the status of an execution and each verdict on its step.
 async fn told(world: &World, id: ExecutionId) -> String {
     let mut text = format!("{}\n", world.execution(id).await.status().unwrap());
     for recorded in history(world, id).await {
@@ -140,7 +140,7 @@ fn check(told: &[String], expected: &Expect) {
 }
 
 #[tokio::test]
-async fn what_nobody_approved_does_not_count() {
+async fn unapproved_steps_do_not_count() {
     let limits = json!({ "refunds": { "of": ["orders/refund"], "by": ["actor"], "per": "day" } });
     let mut world = world(REFUNDS, &limits).await;
     let mut all = Vec::new();
@@ -153,9 +153,9 @@ async fn what_nobody_approved_does_not_count() {
     all.push(asked(&mut world, 4, refund(5_000)).await.1);
     let (small, told_small) = asked(&mut world, 5, refund(100)).await;
     all.push(told_small);
-    // Once a person has agreed, the step is judged again, and counts.
+    // After approval, the step is evaluated again and counts toward the budget.
     all.push(approve(&mut world, small).await);
-    // The next day begins at midnight in Berlin.
+    // The next day starts at midnight in Berlin.
     world.pass(10 * HOUR);
     all.push(asked(&mut world, 6, refund(50_000)).await.1);
     check(
@@ -182,7 +182,7 @@ async fn what_nobody_approved_does_not_count() {
 }
 
 #[tokio::test]
-async fn what_people_approve_leaves_an_autonomous_limit_as_it_is() {
+async fn approved_steps_do_not_consume_an_autonomous_budget() {
     let limits = json!({ "refunds": {
         "of": ["orders/refund"], "by": ["actor"], "per": "day", "autonomous": true,
     } });
@@ -204,7 +204,7 @@ async fn what_people_approve_leaves_an_autonomous_limit_as_it_is() {
 }
 
 #[tokio::test]
-async fn each_customer_has_a_count_of_its_own() {
+async fn each_customer_has_a_separate_count() {
     let limits = json!({ "coupons": { "of": ["shop"], "by": ["customer"], "per": "month" } });
     let mut world = world(COUPONS, &limits).await;
     let mut all = Vec::new();
@@ -212,7 +212,7 @@ async fn each_customer_has_a_count_of_its_own() {
         let draft = coupon(&json!(customer));
         all.push(asked(&mut world, 1 + number as u128, draft).await.1);
     }
-    // The customer cannot be told, so the policy is blind.
+    // The customer cannot be determined, so the policy has no total to check.
     all.push(asked(&mut world, 9, coupon(&json!(["ann"]))).await.1);
     check(
         &all,
@@ -241,9 +241,9 @@ async fn each_customer_has_a_count_of_its_own() {
     is_replayed(&world).await;
 }
 
-/// A verdict on the time of day says nothing an hour later.
+/// A verdict that depends on the time of day can be stale an hour later.
 #[tokio::test]
-async fn what_waited_is_judged_by_the_time_at_which_it_starts() {
+async fn a_delayed_step_is_evaluated_at_its_start_time() {
     let hours = r#"
 @id("a-person-decides") permit (principal, action == Action::"runAssisted", resource);
 @id("by-day") permit (principal, action == Action::"runAutonomous", resource)
@@ -252,7 +252,7 @@ when { context.time.hour >= 8 && context.time.hour < 18 };"#;
     let mut all = Vec::new();
     // It is 14:00 in Berlin.
     all.push(asked(&mut world, 1, refund(100)).await.1);
-    // A call that failed is tried again at once, and then after the end of the day.
+    // A call fails, and its retry does not start until after business hours.
     let id = world.submit(2, "do it", Some(refund(100))).await;
     let fails = Worker::idle().fails("pay", "BUSY", true);
     world.rest(id, fails).await;
@@ -278,9 +278,9 @@ when { context.time.hour >= 8 && context.time.hour < 18 };"#;
     is_replayed(&world).await;
 }
 
-/// A run that is started with more caution than it was asked for has a person agree to each step.
+/// A run in assist mode requires approval for every step.
 #[tokio::test]
-async fn an_assisted_run_takes_nothing_by_itself() {
+async fn an_assisted_run_does_not_consume_an_autonomous_budget() {
     let limits = json!({ "refunds": {
         "of": ["orders/refund"], "by": ["actor"], "per": "day", "autonomous": true,
     } });
@@ -303,7 +303,8 @@ async fn an_assisted_run_takes_nothing_by_itself() {
     is_replayed(&world).await;
 }
 
-/// A list of coupons for one customer. If `is_later`, the list follows a step that no budget covers.
+/// Returns a draft with a list of coupons for one customer. If `is_later`, the list follows a step that no budget
+/// covers.
 fn coupons(count: usize, is_later: bool) -> Value {
     let list = json!({
         "id": "pay", "uses": "shop/coupon", "forEach": vec![0; count], "with": { "customer": { "id": "ann" } },
@@ -383,7 +384,7 @@ async fn a_preview_adds_up_later_steps_unless_they_have_a_condition() {
 
 #[tokio::test]
 async fn steps_that_never_start_release_their_budget() {
-    // The second size is more than a total remembers of several executions.
+    // The second size exceeds what a total remembers across several executions.
     for most in [3, 40] {
         let mut world = coupon_world(most).await;
         let too_many = coupons(most as usize + 1, true);
@@ -395,7 +396,7 @@ async fn steps_that_never_start_release_their_budget() {
 }
 
 #[tokio::test]
-async fn a_retry_reserves_a_released_budget_again_and_a_sent_call_keeps_its_share() {
+async fn a_retry_reserves_a_released_budget_again_and_a_sent_call_keeps_it() {
     let limits = json!({ "refunds": { "of": ["orders/refund"], "by": ["actor"], "per": "day" } });
     for (unsent, expected) in [
         (
@@ -427,7 +428,7 @@ async fn a_retry_reserves_a_released_budget_again_and_a_sent_call_keeps_its_shar
                 },
             )
             .await;
-        // A second wake-up must not release the share again.
+        // A second timer must not release the reservation again.
         world.rest(id, Worker::idle()).await;
         let (_, next) = asked(&mut world, 3, refund(1_000)).await;
         assert!(next.contains(expected[0]), "{next}");
