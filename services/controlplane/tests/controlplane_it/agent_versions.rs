@@ -7,11 +7,11 @@ use serde_json::json;
 use crate::agent::{Office, contains, execution, pending};
 
 #[tokio::test]
-async fn an_upgrade_repeats_no_call() {
+async fn an_upgrade_does_not_repeat_calls() {
     let office = Office::open().await;
     let agent = office.agent(0).await;
 
-    // Release 77b665e stored a call with a key in this form.
+    // Release 77b665e stored calls with idempotency keys in this format.
     let draft = json!({ "steps": [{ "id": "call", "uses": "office@1.0.0/send", "with": {} }] });
     let key = Digest::of_json(&json!({ "draft": draft, "callId": "old" })).unwrap();
     let (draft, key) = (draft.to_string(), format!("mcp-{key}"));
@@ -70,7 +70,7 @@ async fn a_raised_effect_applies_to_old_versions_and_to_lost_responses() {
 }
 
 #[tokio::test]
-async fn an_import_enables_no_disabled_version() {
+async fn an_import_does_not_enable_a_disabled_version() {
     let office = Office::open().await;
     office.upgrade();
     office.world.ask(&["skill", "disable", "office"]);
@@ -117,19 +117,19 @@ async fn activating_a_policy_warns_of_actions_that_are_not_installed() {
     let printed = printed.out + &printed.err;
     assert!(
         printed.contains(
-            "`wrong` names `office-part2/send`, which is not installed: did you mean `office/send`?"
+            "`wrong` refers to `office-part2/send`, which is not installed: did you mean `office/send`?"
         ),
         "{printed}"
     );
     assert!(
-        printed.contains("limit `sent` names `office/snd`"),
+        printed.contains("limit `sent` refers to `office/snd`"),
         "{printed}"
     );
     assert!(!printed.contains("`right`"), "{printed}");
 }
 
 #[tokio::test]
-async fn an_old_version_is_not_repeated_if_the_current_one_forbids_that() {
+async fn an_old_version_is_not_retried_if_the_current_version_forbids_retries() {
     let mut office = Office::open().await;
     office.edit("send", "remembersKeys", true);
     office.edit(
@@ -159,7 +159,7 @@ async fn an_old_version_is_not_repeated_if_the_current_one_forbids_that() {
 }
 
 #[tokio::test]
-async fn a_smaller_unit_of_an_amount_needs_a_reason() {
+async fn changing_an_amount_to_a_smaller_unit_requires_a_reason() {
     let office = Office::open().await;
     office.edit(
         "send",
@@ -204,7 +204,7 @@ async fn an_old_version_with_another_default_currency_has_an_unknown_amount() {
 }
 
 #[tokio::test]
-async fn an_edited_effect_or_retry_repeats_no_lost_call() {
+async fn editing_the_effect_or_retry_does_not_repeat_a_call_whose_response_was_lost() {
     let mut office = Office::open().await;
     office.edit("get", "effect", "write");
     office.edit(
@@ -235,7 +235,7 @@ async fn a_raised_risk_applies_to_pending_calls() {
     office.upgrade_from_file();
     for execution in [&approved, &allowed] {
         agent
-            .wait_until_pending_with(execution, "waits for one approval")
+            .wait_until_pending_with(execution, "has been waiting for one approval")
             .await;
     }
     office.start_server();
@@ -250,7 +250,7 @@ async fn a_raised_risk_applies_to_pending_calls() {
 }
 
 #[tokio::test]
-async fn a_pending_call_reaches_no_other_server() {
+async fn a_pending_call_is_never_sent_to_a_different_server() {
     let mut office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let id = pending(&agent.call("office__send", json!({})).await);
@@ -275,7 +275,8 @@ async fn removing_an_action_warns_that_the_earlier_version_still_has_it() {
         .remove("send");
     std::fs::write(file, manifest.to_string()).unwrap();
     let imported = office.import("2.0.0");
-    let warning = "plans that name `office@1.0.0` can still call `send`: to prevent that, run `skill disable office --only 1.0.0`";
+    let warning = "plans that specify `office@1.0.0` can still call `send`: to prevent that, run `skill disable office \
+     --only 1.0.0`";
     assert!(imported.err.contains(warning), "{}", imported.err);
     assert!(!office.import("3.0.0").err.contains("can still call"));
 }

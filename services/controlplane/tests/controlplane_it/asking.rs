@@ -1,4 +1,4 @@
-//! Submitting, watching, voting and cancelling: who may do it, and the exit codes.
+//! Submitting, watching, voting and cancelling: permissions and exit codes.
 
 use contracts::{canonical::Digest, facts::facts_digest, operations::trace::TraceEntry};
 use controlplane::vote::{named, seen_in};
@@ -15,7 +15,7 @@ const HELLO: &str =
     r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{"message":"hello"}}]}"#;
 
 #[tokio::test]
-async fn an_operator_asks_looks_and_replays() {
+async fn an_operator_submits_inspects_and_replays_an_execution() {
     let world = World::up().await;
 
     let watched = world.type_in(&[
@@ -34,7 +34,10 @@ async fn an_operator_asks_looks_and_replays() {
         "{}",
         watched.out
     );
-    assert!(!watched.out.contains('\u{1b}'), "colours are for terminals");
+    assert!(
+        !watched.out.contains('\u{1b}'),
+        "color is only for terminals"
+    );
 
     let again = world.ask(&[
         "intent",
@@ -69,7 +72,7 @@ async fn an_operator_asks_looks_and_replays() {
         explained.out
     );
 
-    // A repeated key leads to the same execution, or to a refusal if the request differs.
+    // A repeated key returns the same execution, or is rejected if the request differs.
     assert_eq!(
         world.submit(&["Say hello", "--draft", HELLO, "--key", "k"]),
         id
@@ -105,10 +108,10 @@ async fn an_operator_asks_looks_and_replays() {
     assert_eq!(world.ask(&["replay", "--from", export]), replayed);
 }
 
-/// A failed run does not end the feed if a retry follows. The worker answers on this thread, so the
-/// command must not block it.
+/// A failed run does not end the feed if a retry follows. The worker responds on this thread, so the CLI must not
+/// block it.
 #[tokio::test]
-async fn an_execution_that_was_tried_again_is_watched_to_its_end() {
+async fn watch_follows_a_retried_execution_until_it_finishes() {
     let stage = Stage::set().await;
     let run = stage.failed().await;
     let (id, _) = run.split_once(':').unwrap();
@@ -130,7 +133,7 @@ async fn an_execution_that_was_tried_again_is_watched_to_its_end() {
     assert_eq!(ends, 2, "{}", watched.out);
 }
 
-/// Each item of a list has a step of its own, which waits for a vote of its own.
+/// Each list item becomes a separate step that requires its own approval.
 #[tokio::test]
 async fn all_items_of_a_list_are_approved_together() {
     let world = World::up().await;
@@ -145,7 +148,9 @@ async fn all_items_of_a_list_are_approved_together() {
     let single = world.type_in(&["execution", "approve", &id, "--yes"]);
     assert_eq!(single.code, 2, "{}", single.out);
     assert!(
-        single.err.contains("greet-0, greet-1; or `--all`"),
+        single
+            .err
+            .contains("specify one of greet-0, greet-1, or use `--all`"),
         "{}",
         single.err
     );
@@ -159,7 +164,7 @@ async fn all_items_of_a_list_are_approved_together() {
     ] {
         assert!(approved.out.contains(part), "{part} in {}", approved.out);
     }
-    // The last step is asked about once the others are done.
+    // The last step requests approval after the others have completed.
     watching.nth_line(3, "execution.step.blocked").await;
     let approved = world.type_in(&["--json", "execution", "approve", &id, "--all", "--yes"]);
     assert_eq!(approved.code, 0, "{}", approved.err);
@@ -177,9 +182,9 @@ async fn all_items_of_a_list_are_approved_together() {
 }
 
 #[tokio::test]
-async fn a_vote_names_what_was_shown_and_needs_the_right_person() {
+async fn a_vote_covers_the_displayed_inputs_and_requires_an_eligible_approver() {
     let world = World::up().await;
-    // In mode assist a human approves every step.
+    // In assist mode, every step requires approval.
     let words = ["Say hello", "--draft", HELLO, "--mode", "assist"];
     let id = world.submit(&words);
     wait_until(&world, &id, "execution.step.blocked").await;
@@ -194,15 +199,15 @@ async fn a_vote_names_what_was_shown_and_needs_the_right_person() {
         by_requester.err
     );
 
-    // The command has no terminal here, so it cannot ask for confirmation.
+    // The CLI has no terminal here, so it cannot prompt for confirmation.
     for options in [&[][..], &["--json"]] {
         let unasked = [options, &["execution", "approve", &id]].concat();
         let unasked = world.type_in(&unasked);
         assert_eq!(unasked.code, 2, "{}", unasked.out);
-        assert!(unasked.err.contains("add `--yes`"), "{}", unasked.err);
+        assert!(unasked.err.contains("pass `--yes`"), "{}", unasked.err);
     }
     let open = world.ask(&["execution", "get", &id]);
-    assert_eq!(open["execution"]["status"], "blocked", "nothing was voted");
+    assert_eq!(open["execution"]["status"], "blocked", "no vote was cast");
 
     let approved = world.type_in(&["execution", "approve", &id, "--yes", "--note", "fine"]);
     assert_eq!(approved.code, 0, "{}", approved.err);
@@ -235,7 +240,7 @@ async fn a_vote_names_what_was_shown_and_needs_the_right_person() {
     assert_eq!(vote["payload"]["note"], "fine");
     assert!(vote["payload"]["inputsDigest"].is_string());
 
-    // No vote is open any more.
+    // No approval is pending now.
     assert_eq!(
         world.type_in(&["execution", "approve", &id, "--yes"]).code,
         1
@@ -246,7 +251,7 @@ async fn a_vote_names_what_was_shown_and_needs_the_right_person() {
     let no = world.type_in(&["execution", "reject", &rejected, "--yes", "--reason", "no"]);
     assert_eq!(no.code, 0, "{}", no.err);
     let watched = world.type_in(&["execution", "watch", &rejected]);
-    assert_eq!(watched.code, 1, "it did not complete");
+    assert_eq!(watched.code, 1, "the execution did not complete");
     let record = world.ask(&["execution", "get", &rejected]);
     assert_eq!(record["execution"]["failure"]["code"], "APPROVAL_REJECTED");
 
@@ -264,7 +269,7 @@ async fn a_vote_names_what_was_shown_and_needs_the_right_person() {
 }
 
 #[tokio::test]
-async fn all_findings_of_a_faulty_plan_are_shown() {
+async fn all_findings_of_an_invalid_plan_are_shown() {
     let world = World::up().await;
     let draft = r#"{"steps":[{"id":"a","uses":"no.skill/run","needs":["b"],"with":{}}]}"#;
     let id = world.submit(&["Do it", "--draft", draft]);
@@ -288,7 +293,7 @@ async fn all_findings_of_a_faulty_plan_are_shown() {
 }
 
 #[test]
-fn a_vote_on_inputs_that_the_record_does_not_hold_is_refused() {
+fn a_vote_on_inputs_missing_from_the_trace_is_rejected() {
     let inputs = json!({ "message": "hello" });
     let proposed = json!([{
         "timestamp": "2031-01-01T00:00:00.000Z",
@@ -304,24 +309,24 @@ fn a_vote_on_inputs_that_the_record_does_not_hold_is_refused() {
     assert_eq!(seen.inputs, inputs);
     let other = facts_digest(&json!({ "message": "bye" }));
     let refused = seen_in(&entries, &step, &other).err().unwrap().to_string();
-    assert!(refused.contains("holds no inputs"), "{refused}");
+    assert!(refused.contains("has no inputs"), "{refused}");
 }
 
 #[test]
-fn who_acted_under_a_lent_name_is_shown() {
+fn an_actor_is_shown_with_the_proxy_that_acted_for_it() {
     let actor = json!({ "type": "user", "id": "ada", "grants": [], "via": "proxy" });
     let actor = serde_json::from_value(actor).unwrap();
-    assert_eq!(named(&actor), "ada (by proxy)");
+    assert_eq!(named(&actor), "ada (via proxy)");
 }
 
 #[test]
-fn wrong_usage_is_2_and_no_control_plane_is_3() {
+fn invalid_usage_exits_with_2_and_an_unreachable_control_plane_with_3() {
     assert_eq!(type_in(&["intent", "submit"]).code, 2);
     assert_eq!(type_in(&["execution", "get", "not-an-id"]).code, 2);
     assert_eq!(type_in(&["intent", "submit", " "]).code, 2);
     let id = "0198f300-0000-7000-8000-000000000000";
     let reject = ["execution", "reject", id, "--reason", ""];
-    assert_eq!(type_in(&reject).code, 2, "a rejection says why");
+    assert_eq!(type_in(&reject).code, 2, "a rejection requires a reason");
     assert_eq!(type_in(&["replay"]).code, 2);
     assert_eq!(
         type_in(&["replay", "--all", "--from", "/does/not/exist"]).code,
@@ -333,11 +338,11 @@ fn wrong_usage_is_2_and_no_control_plane_is_3() {
 }
 
 #[tokio::test]
-async fn who_watches_is_told_what_it_waits_for_and_no_more_than_that() {
+async fn watch_reports_what_an_execution_is_waiting_for_only_while_it_waits() {
     let world = World::up().await;
     let id = world.submit(&["Do something about it"]);
     let watching = watch(&world, &id, &[]);
-    watching.line("words fit no playbook").await;
+    watching.line("text matches no playbook").await;
     watching.line(&format!("execution cancel {id}")).await;
     world.ask(&["execution", "cancel", &id]);
     assert_eq!(watching.wait(STOP_WITHIN).await.code(), Some(1));
@@ -351,13 +356,13 @@ async fn who_watches_is_told_what_it_waits_for_and_no_more_than_that() {
     let later = world.type_in(&["execution", "watch", &id]);
     assert!(
         !later.out.contains(&hint),
-        "it waits no more: {}",
+        "the execution is not waiting now: {}",
         later.out
     );
 }
 
 #[tokio::test]
-async fn a_context_that_is_wrong_says_what_to_do() {
+async fn errors_about_an_invalid_context_suggest_a_fix() {
     let world = World::up().await;
     let list = |context: &str| {
         let file = world.directory.path().join("context.json");
@@ -369,7 +374,7 @@ async fn a_context_that_is_wrong_says_what_to_do() {
     let cut = list(&context[..40]);
     assert_eq!(cut.code, 2);
     assert!(
-        cut.err.contains("`controlplane up` writes it"),
+        cut.err.contains("`controlplane up` rewrites it"),
         "{}",
         cut.err
     );
@@ -382,13 +387,15 @@ async fn a_context_that_is_wrong_says_what_to_do() {
     assert_eq!(nobody.code, 3);
     assert!(nobody.err.contains("Connection refused"), "{}", nobody.err);
     assert!(
-        nobody.err.contains("is `controlplane up` running"),
+        nobody
+            .err
+            .contains("check that `controlplane up` is running"),
         "{}",
         nobody.err
     );
 }
 
-/// Reads the live feed until the event has happened.
+/// Reads the live feed until the event occurs.
 pub async fn wait_until(world: &World, id: &str, event: &str) {
     watch(world, id, &["--json"]).line(event).await;
 }
@@ -401,9 +408,9 @@ fn watch(world: &World, id: &str, options: &[&str]) -> Process {
     Process::spawn("watch", command(&words), &log)
 }
 
-/// Every command gives the same answer over NATS, where it connects as the broker user of its identity.
+/// Every command returns the same result over NATS, where the CLI connects as its identity's broker user.
 #[tokio::test]
-async fn the_same_is_answered_over_nats() {
+async fn commands_return_the_same_results_over_nats() {
     let world = World::up().await;
     let over = |words: &[&str], way: &str| {
         let mut all = vec!["--json", "--over", way];

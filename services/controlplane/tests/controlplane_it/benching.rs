@@ -1,11 +1,11 @@
-//! `bench` with few executions. The tests check that it measures, and do not judge the figures.
+//! Runs `bench` with a few executions. The tests check that it reports measurements, not how good they are.
 #![cfg(target_os = "linux")]
 
 use serde_json::Value;
 
 use crate::world::{command, directory, type_in};
 
-const OTHER_CONDITIONS: &str = "measured under other conditions";
+const OTHER_CONDITIONS: &str = "measured under different conditions";
 
 fn bench(words: &[&str]) -> Value {
     let common = [
@@ -30,7 +30,7 @@ fn positive(report: &Value, figure: &str) {
 }
 
 #[test]
-fn every_figure_has_its_floor_and_its_conditions() {
+fn a_report_includes_the_measurements_their_floors_and_the_conditions() {
     for words in [
         &["--plan", "sequence"][..],
         &["--plan", "parallel", "--through", "nats"],
@@ -60,7 +60,7 @@ fn every_figure_has_its_floor_and_its_conditions() {
 }
 
 #[test]
-fn what_a_limit_refuses_is_counted_apart() {
+fn submissions_rejected_by_a_limit_are_counted_separately() {
     let words = [
         "bench",
         "--no-floor",
@@ -84,7 +84,7 @@ fn what_a_limit_refuses_is_counted_apart() {
     let report: Value = serde_json::from_slice(&ran.stdout).unwrap();
     let [executed, refused] = ["/rounds/0/services/executions", "/refused"]
         .map(|figure| report.pointer(figure).and_then(Value::as_u64).unwrap());
-    // At most five executions may wait, and their number is read once a second.
+    // At most five executions may be waiting, and the count is read once per second.
     assert!(executed > 0 && refused > 0, "{report:#}");
     assert_eq!(
         (executed + refused, &report["unanswered"]),
@@ -94,7 +94,7 @@ fn what_a_limit_refuses_is_counted_apart() {
 }
 
 #[test]
-fn three_servers_are_one_broker() {
+fn bench_runs_against_a_three_server_cluster() {
     let few = [
         "-n",
         "20",

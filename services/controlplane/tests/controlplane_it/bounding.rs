@@ -5,11 +5,11 @@ use serde_json::{Map, Value, json};
 
 use crate::world::World;
 
-/// Members whose values come from earlier answers, or have a grammar of their own. No schema says which values
-/// are valid.
+/// Fields whose values come from earlier responses or have their own grammar. No schema specifies their valid
+/// values.
 const OPAQUE: [&str; 6] = ["atLeast", "cron", "cursor", "since", "timeZone", "token"];
 
-/// Values at each possible bound, and just beyond it.
+/// Returns values at each bound and just beyond it.
 fn probes(schema: &Value) -> Vec<Value> {
     let is = |wanted: &str| {
         let known = &schema["type"];
@@ -20,8 +20,8 @@ fn probes(schema: &Value) -> Vec<Value> {
     };
     if is("integer") {
         let bound = |name: &str| schema[name].as_u64();
-        let most = bound("maximum").expect("a number that nothing bounds");
-        let least = bound("minimum").expect("a number that nothing bounds");
+        let most = bound("maximum").expect("a number has no maximum");
+        let least = bound("minimum").expect("a number has no minimum");
         let beyond = [
             Some(least),
             least.checked_sub(1),
@@ -40,7 +40,7 @@ fn probes(schema: &Value) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn every_bound_that_is_published_is_the_one_that_is_held_to() {
+async fn the_enforced_bounds_match_the_published_schemas() {
     let world = World::up().await;
     let mut tried = 0;
     for operation in OperationName::ALL {
@@ -55,7 +55,7 @@ async fn every_bound_that_is_published_is_the_one_that_is_held_to() {
             for probe in probes(described) {
                 let mut input: Map<String, Value> = examples::input(operation);
                 input.remove("cursor");
-                // `actorId` and `workspaceId` are checked first, and must not be the reason for a refusal.
+                // `actorId` and `workspaceId` are checked first and must not cause the rejection.
                 input.remove("actorId");
                 if let Some(workspace) = input.get_mut("workspaceId") {
                     *workspace = json!("demo");
@@ -68,7 +68,7 @@ async fn every_bound_that_is_published_is_the_one_that_is_held_to() {
                 let text = input.to_string();
                 let said = world.type_in(&["--json", "ask", operation.short(), &text]);
                 let told: Value = serde_json::from_str(said.err.trim()).unwrap_or_default();
-                // Only programs with a credential of their own may report steps.
+                // Only clients with their own credential may report steps.
                 if told["problem"]["code"] == "FORBIDDEN" {
                     assert_eq!(operation, OperationName::StepReport, "{told}");
                     continue;
@@ -81,7 +81,7 @@ async fn every_bound_that_is_published_is_the_one_that_is_held_to() {
                 assert_eq!(
                     is_allowed,
                     refused.is_none(),
-                    "{}: `{member}` as {shown}, {length} long: {told}",
+                    "{}: `{member}` set to {shown} (length {length}): {told}",
                     operation.short()
                 );
                 tried += 1;

@@ -1,7 +1,7 @@
-//! The cause of each problem code: a request, bytes that are not a request, or a stopped process.
+//! How to trigger each problem code: with a request, a malformed body, or a stopped process.
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "codes are sorted where every one of them is named, and told apart beside their like"
+    reason = "`cause` matches the codes exhaustively, and each helper handles only its own group"
 )]
 
 use contracts::{
@@ -17,17 +17,17 @@ use crate::{
 
 const NOBODY: &str = "0198f3b1-0000-7000-8000-000000000000";
 
-/// The cause of a code.
+/// How to trigger a code.
 pub enum Cause {
-    /// A request that is the same through every door.
+    /// A request that is the same for every transport.
     Request(Request),
-    /// A separate request for each door.
+    /// A separate request for each transport.
     Each(Vec<(Door, Request)>),
-    /// A content type and a body that the command never sends.
+    /// A content type and a body that the CLI never sends.
     Bytes(&'static str, Vec<u8>),
-    /// The reason why only some doors can cause the code, and their answers.
+    /// The reason why only some transports can trigger the code, and their responses.
     Only(&'static str, Vec<(Door, Said)>),
-    /// The reason why no caller can cause the code.
+    /// The reason why no caller can trigger the code.
     Never(&'static str),
 }
 
@@ -61,7 +61,7 @@ impl Request {
             .await
     }
 
-    /// Sends the request through all doors at once, because each answer takes long.
+    /// Sends the request over all transports concurrently, because each response is slow.
     pub async fn through_all(&self, stage: &Stage) -> Vec<(Door, Said)> {
         let (http, nats, command) = tokio::join!(
             self.through(stage, Door::Http),
@@ -76,14 +76,11 @@ impl Request {
     }
 }
 
-/// Sets up the conditions for a code, and returns its cause.
-#[expect(clippy::too_many_lines, reason = "each code has its row")]
+/// Sets up the preconditions for a code and returns how to trigger it.
+#[expect(clippy::too_many_lines, reason = "the match lists every code")]
 pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
     if let Some(said) = around.slow.remove(&code) {
-        return Cause::Only(
-            "it takes some waiting, or a process that stands still",
-            said,
-        );
+        return Cause::Only("requires a delay or a suspended process", said);
     }
     match code {
         Code::InvalidInput
@@ -128,7 +125,7 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         | Code::StepNotInFlight
         | Code::TokenInvalid => of_runs(stage, around, code).await,
         Code::NotSupportedYet => {
-            Cause::Never("only drafts have it that an earlier release refused")
+            Cause::Never("applies only to drafts that an earlier release rejected")
         }
         Code::AlreadySignalled => {
             let execution = stage.awaiting_signal().await;
@@ -163,29 +160,27 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         | Code::ControlPlaneTooNew
         | Code::CapabilityMissing => of_skills(code),
         Code::ContractsSpecVersionMissing | Code::ControlPlaneVersionMissing => {
-            Cause::Never("this build states its versions, whoever asks")
+            Cause::Never("this build always reports its versions")
         }
         Code::ExecutionCorrupt => {
-            Cause::Never("no caller writes events: intake's own tests forge a history")
+            Cause::Never("callers cannot write events: the intake tests forge a history")
         }
         Code::MayHaveBeenDone => {
-            Cause::Never("it takes a payment whose answer is lost: the core's own tests have one")
+            Cause::Never("requires a payment whose response is lost: covered by the core tests")
         }
         Code::ForgedRequest => {
-            Cause::Never("it takes a browser that is signed in: the projector's own tests have one")
+            Cause::Never("requires a signed-in browser: covered by the projector tests")
         }
-        Code::NotSigned => {
-            Cause::Never("it takes a log that nobody signs for: the projector's own tests have one")
-        }
-        Code::Internal => Cause::Never("it is a fault of the control plane itself"),
+        Code::NotSigned => Cause::Never("requires an unsigned log: covered by the projector tests"),
+        Code::Internal => Cause::Never("indicates a failure in the control plane itself"),
         Code::ServiceUnavailable => {
-            Cause::Never("it takes a service that is gone: the gateway's own tests take one away")
+            Cause::Never("requires an unavailable service: covered by the gateway tests")
         }
         Code::TokenUnverifiable => {
-            Cause::Never("it takes an identity provider that is gone: intake's own tests have one")
+            Cause::Never("requires an unavailable identity provider: covered by the intake tests")
         }
         Code::OwnerUnknown => {
-            Cause::Never("it takes an identity provider: intake's own tests have one")
+            Cause::Never("requires an identity provider: covered by the intake tests")
         }
         Code::NotRunning
         | Code::AlreadyReported
@@ -193,7 +188,7 @@ pub async fn cause(stage: &Stage, around: &mut Around, code: Code) -> Cause {
         | Code::PositionNotReached
         | Code::OutcomePending
         | Code::RateLimited
-        | Code::LogUnavailable => panic!("{code} was not caused, or twice"),
+        | Code::LogUnavailable => panic!("{code} was not triggered, or was requested twice"),
     }
 }
 
@@ -223,13 +218,13 @@ async fn of_the_wire(stage: &Stage, code: Code) -> Cause {
         }
         Code::UnsupportedMediaType => Cause::Bytes("text/xml", b"<text/>".to_vec()),
         Code::NotFound => {
-            // Nobody answers an unknown operation on NATS, and no command asks for one.
+            // An unknown operation has no responder on NATS, and the CLI never requests one.
             let admin = stage.doors.person(WORKSPACE, "admin");
             let subject = format!("cp.api.{WORKSPACE}.admin.weather.get");
             let answer = admin.guest.request(&subject, &[], b"{}".to_vec()).await;
             assert!(answer.is_none(), "{answer:?}");
             let said = stage.doors.get(WORKSPACE, "admin", "/v1/weather.get").await;
-            Cause::Only("on NATS there is nobody", vec![(Door::Http, said)])
+            Cause::Only("NATS has no responder", vec![(Door::Http, said)])
         }
         Code::MethodNotAllowed => {
             let path = "/v1/intent.submit";
@@ -246,7 +241,10 @@ async fn of_the_wire(stage: &Stage, code: Code) -> Cause {
             asked.through(stage, Door::Http).await.ok();
             asked.through(stage, Door::Command).await.ok();
             let said = asked.through(stage, Door::Nats).await;
-            Cause::Only("only a message has a size", vec![(Door::Nats, said)])
+            Cause::Only(
+                "only NATS messages have a size limit",
+                vec![(Door::Nats, said)],
+            )
         }
         _ => {
             let batch = "application/cloudevents-batch+json";
@@ -260,7 +258,7 @@ async fn of_the_wire(stage: &Stage, code: Code) -> Cause {
                     b"[{}]".to_vec(),
                 )
                 .await;
-            Cause::Only("only HTTP takes batches", vec![(Door::Http, said)])
+            Cause::Only("only HTTP accepts batches", vec![(Door::Http, said)])
         }
     }
 }
@@ -269,7 +267,7 @@ fn of_who_and_what(around: &Around, code: Code) -> Cause {
     let execution = around.blocked.execution.as_str();
     match code {
         Code::Unauthenticated => {
-            // HTTP refuses the token and NATS the subject, so the details of the two problems differ.
+            // HTTP rejects the token and NATS rejects the subject, so the two problems have different details.
             let each = Door::ALL.map(|door| {
                 let asked = request("gone", OperationName::ExecutionList, json!({}));
                 (door, asked)
@@ -331,7 +329,7 @@ fn of_who_and_what(around: &Around, code: Code) -> Cause {
     }
 }
 
-/// The definition of a schedule that runs once a year.
+/// Returns the definition of a schedule that runs once a year.
 pub fn yearly(id: &str) -> Value {
     json!({ "scheduleId": id, "cron": "0 0 1 1 *", "text": "Say hello", "draft": echo() })
 }
@@ -533,7 +531,8 @@ async fn of_votes(stage: &Stage, around: &Around, code: Code) -> Cause {
     caused("approver", approve, vote)
 }
 
-/// The installation of a skill that has only the fault of this code. Node.js signed the skills.
+/// Returns a request to install a skill whose only defect is the one for this code. The skills were signed with
+/// Node.js.
 fn of_skills(code: Code) -> Cause {
     let name = match code {
         Code::SkillVersionConflict => {

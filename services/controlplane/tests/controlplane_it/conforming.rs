@@ -1,5 +1,5 @@
-//! Checks answers and stored events against the schemas under `schemas/` and the fields of the
-//! reference contract. A member that the schemas do not name is a fault too.
+//! Validates responses and stored events against the schemas in `schemas/` and the fields of the reference
+//! contract. A field that the schemas do not define is also an error.
 
 use std::{collections::BTreeMap, fs, path::Path, sync::LazyLock};
 
@@ -43,15 +43,15 @@ static HEADERS: LazyLock<Validator> = LazyLock::new(|| {
     closed(document["components"]["schemas"]["EventHeaders"].take())
 });
 
-/// Reads a schema as it is committed.
+/// Reads a committed schema.
 fn published(file: &str) -> Value {
     let schemas = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../schemas");
     let text = fs::read_to_string(schemas.join(file));
     serde_json::from_str(&text.unwrap_or_else(|error| panic!("{file}: {error}"))).unwrap()
 }
 
-/// Builds a validator that refuses unknown members. The published schemas allow them, so that
-/// members can be added later.
+/// Builds a validator that rejects unknown fields. The published schemas allow them so that fields can be added
+/// later.
 fn closed(mut schema: Value) -> Validator {
     close(&mut schema);
     jsonschema::options()
@@ -63,8 +63,7 @@ fn closed(mut schema: Value) -> Validator {
 fn close(schema: &mut Value) {
     match schema {
         Value::Object(members) => {
-            // The schema of an object has `type` beside `properties`. Without `type`, `properties`
-            // is the name of a member.
+            // An object schema has both `type` and `properties`. Without `type`, `properties` is a field name.
             let is_model = members.get("properties").is_some_and(Value::is_object)
                 && members.contains_key("type");
             if is_model && !members.contains_key("additionalProperties") {
@@ -77,7 +76,7 @@ fn close(schema: &mut Value) {
     }
 }
 
-/// Panics with the path of each member that is unknown, missing or not as published.
+/// Panics with the path of each field that is unknown, missing, or does not match the published schema.
 #[track_caller]
 pub fn check_answer(operation: OperationName, answer: &Value) {
     let entry = operation.entry();
@@ -88,22 +87,22 @@ pub fn check_answer(operation: OperationName, answer: &Value) {
     }
     assert!(
         faults.is_empty(),
-        "an answer to `{}` is not as published: {faults:#?}\n{answer:#}",
+        "the response to `{}` does not match the published schema: {faults:#?}\n{answer:#}",
         entry.key
     );
 }
 
-/// Checks a refusal like [`check_answer`].
+/// Validates a problem response, like [`check_answer`].
 #[track_caller]
 pub fn check_problem(problem: &Value) {
     let faults = faults(&PROBLEM, problem);
     assert!(
         faults.is_empty(),
-        "a problem is not as published: {faults:#?}\n{problem:#}"
+        "the problem does not match the published schema: {faults:#?}\n{problem:#}"
     );
 }
 
-/// Checks a stored event like [`check_answer`], together with its headers, and returns its name.
+/// Validates a stored event and its headers, like [`check_answer`], and returns the event name.
 #[track_caller]
 pub fn check_event(raw: &Raw) -> EventName {
     let headers = Headers::from_wire(raw.headers.iter().map(|(name, value)| (name, value)));
@@ -115,7 +114,7 @@ pub fn check_event(raw: &Raw) -> EventName {
     let found = faults(&HEADERS, &told);
     assert!(
         found.is_empty(),
-        "the headers of `{}` are not as published: {found:#?}\n{told:#}",
+        "the headers of `{}` do not match the published schema: {found:#?}\n{told:#}",
         raw.subject
     );
     let attributes = Attributes::from_headers(&headers);
@@ -137,7 +136,7 @@ pub fn check_event(raw: &Raw) -> EventName {
     }
     assert!(
         faults.is_empty(),
-        "`{event}` is not as published: {faults:#?}\n{payload:#}"
+        "`{event}` does not match the published schema: {faults:#?}\n{payload:#}"
     );
     event
 }
@@ -149,23 +148,23 @@ fn faults(validator: &Validator, value: &Value) -> Vec<String> {
         .collect()
 }
 
-/// Checks that the required fields of the reference are present, and that every field has its type.
+/// Checks that the fields required by the reference are present and that every field has the right type.
 fn model(value: &Value, fields: &BTreeMap<String, Type>, at: &str, faults: &mut Vec<String>) {
     let Some(members) = value.as_object() else {
-        faults.push(format!("{at}: no object"));
+        faults.push(format!("{at}: expected an object"));
         return;
     };
     for (name, field) in fields {
         let at = format!("{at}/{name}");
         match members.get(name) {
-            None if field.required => faults.push(format!("{at}: the reference requires it")),
+            None if field.required => faults.push(format!("{at}: required by the reference")),
             None => {}
             Some(Value::Array(items)) if field.list => {
                 for (index, item) in items.iter().enumerate() {
                     of_type(item, &field.name, &format!("{at}/{index}"), faults);
                 }
             }
-            Some(_) if field.list => faults.push(format!("{at}: no list")),
+            Some(_) if field.list => faults.push(format!("{at}: expected a list")),
             Some(value) => of_type(value, &field.name, &at, faults),
         }
     }
@@ -190,13 +189,13 @@ fn of_type(value: &Value, name: &str, at: &str, faults: &mut Vec<String>) {
         }
     };
     if !fits {
-        faults.push(format!("{at}: no {name}: {value}"));
+        faults.push(format!("{at}: expected {name}, found {value}"));
     }
 }
 
-/// Tests the check itself: if it let everything pass, it would look as if there were no faults.
+/// Tests the validation itself: if it accepted everything, the other tests would pass vacuously.
 #[test]
-fn a_member_too_many_and_one_too_few_are_found_at_their_places() {
+fn unknown_and_missing_fields_are_reported_with_their_paths() {
     let answer = json!({
         "executionId": "0198f300-0000-7000-8000-000000000000", "status": "stopping",
         "cancelledAt": "2031-01-01T00:00:00.000Z",
@@ -217,7 +216,7 @@ fn a_member_too_many_and_one_too_few_are_found_at_their_places() {
     less.as_object_mut().unwrap().remove("cancelledAt");
     let told = found(&less);
     assert!(
-        told.contains("/cancelledAt: the reference requires it"),
+        told.contains("/cancelledAt: required by the reference"),
         "{told}"
     );
     assert!(told.contains("\"cancelledAt\" is a required"), "{told}");

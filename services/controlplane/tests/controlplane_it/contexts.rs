@@ -1,4 +1,4 @@
-//! Several control planes, each under a name.
+//! Named contexts for working with several control planes.
 
 use std::{
     fs,
@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::world::{World, command};
 
-/// Runs a command with its own contexts, in a directory without a control plane.
+/// Runs the CLI with its own set of contexts, in a directory that has no control plane.
 fn type_in(home: &Path, words: &[&str], input: Option<&str>) -> Output {
     let file = home.join("input");
     fs::write(&file, input.unwrap_or_default()).unwrap();
@@ -32,7 +32,7 @@ fn told(output: &Output) -> String {
 }
 
 #[tokio::test]
-async fn whoever_logs_in_is_asked_for_no_file_from_then_on() {
+async fn no_context_file_is_needed_after_login() {
     let world = World::up().await;
     let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     let url = context["url"].as_str().unwrap();
@@ -44,7 +44,7 @@ async fn whoever_logs_in_is_asked_for_no_file_from_then_on() {
     let home = home.path();
     let login = ["login", "desk", "--url", url];
     let said = told(&type_in(home, &login, Some(&token("submitter"))));
-    assert!(said.contains("submitter of workspace demo"), "{said}");
+    assert!(said.contains("submitter in workspace demo"), "{said}");
     let file = home.join("controlplane/contexts/desk.json");
     assert_eq!(
         fs::metadata(&file).unwrap().permissions().mode() & 0o777,
@@ -68,7 +68,7 @@ async fn whoever_logs_in_is_asked_for_no_file_from_then_on() {
         .map(|item| (item["name"].as_str().unwrap(), item["chosen"] == true))
         .collect();
     assert_eq!(chosen, [("desk", false), ("voter", true)]);
-    // The chosen identity may not submit. `--context` selects the other one.
+    // The current identity may not submit. `--context` selects the other one.
     let refused = type_in(home, &["intent", "submit", "Say hello"], None);
     assert_eq!(refused.status.code(), Some(1));
     told(&type_in(
@@ -85,7 +85,7 @@ async fn whoever_logs_in_is_asked_for_no_file_from_then_on() {
     let elsewhere = type_in(home, &["-w", "other", "execution", "get", id], None);
     assert_eq!(elsewhere.status.code(), Some(2));
 
-    // These commands need more than `login` stores, and refuse instead of guessing.
+    // These commands need more than `login` stores, and fail instead of guessing.
     for words in [
         &["user", "revoke", "approver"][..],
         &["user", "add", "eve", "--role", "viewer"],
@@ -107,7 +107,7 @@ async fn whoever_logs_in_is_asked_for_no_file_from_then_on() {
 }
 
 #[tokio::test]
-async fn a_token_that_is_not_known_is_kept_nowhere() {
+async fn an_unknown_token_is_not_stored() {
     let world = World::up().await;
     let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     let url = context["url"].as_str().unwrap();

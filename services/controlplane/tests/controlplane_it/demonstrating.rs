@@ -1,4 +1,4 @@
-//! The demonstration, from its first line to its last process.
+//! The demo, from startup until its last process exits.
 
 use std::{fs, process::Command};
 
@@ -9,9 +9,9 @@ use testkit::{
 
 use crate::world::{STOP_WITHIN, command, data_in, directory, processes_of, type_in};
 
-/// The command is alone in its directory: it needs no other file.
+/// The binary is copied to an empty directory to show that it needs no other files.
 #[tokio::test]
-async fn once_it_ends_by_itself_as_it_should_and_leaves_no_process() {
+async fn demo_once_finishes_as_expected_and_leaves_no_processes() {
     let directory = directory();
     let alone = directory.path().join("controlplane");
     fs::copy(binary("controlplane"), &alone).unwrap();
@@ -22,7 +22,7 @@ async fn once_it_ends_by_itself_as_it_should_and_leaves_no_process() {
         .env("CONTROL_PLANE_NATS_SERVER", server_binary());
     let log = directory.path().join("demo.log");
     let demo = Process::spawn("demo", command, &log);
-    demo.line("all 6 intents ended as they should").await;
+    demo.line("all 6 intents finished as expected").await;
     assert!(demo.wait(STOP_WITHIN).await.success());
     assert_eq!(processes_of(directory.path()), []);
     let told = demo.output().join("\n");
@@ -32,7 +32,7 @@ async fn once_it_ends_by_itself_as_it_should_and_leaves_no_process() {
         "plan       2 steps",
         "approved   by approver: “the photo shows the broken switch”",
         "rejected   by approver",
-        "judged     `refund` again, now that its inputs are known: assist, risk medium",
+        "judged     `refund` re-evaluated with its actual inputs: assist, risk medium",
         "instruction",
         "STEP_ID_DUPLICATE",
         "skipped    `insure`: its condition is false",
@@ -44,7 +44,7 @@ async fn once_it_ends_by_itself_as_it_should_and_leaves_no_process() {
 }
 
 #[tokio::test]
-async fn it_stays_up_with_a_refund_that_a_person_approves() {
+async fn the_demo_keeps_running_with_a_refund_pending_approval() {
     let directory = directory();
     let data = data_in(directory.path());
     let words = ["demo", "--json", "--data", data.to_str().unwrap()];
