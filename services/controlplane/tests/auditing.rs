@@ -1,4 +1,4 @@
-//! Auditors have nothing but files: exports and evidence of today and of earlier releases, and no control
+//! Tests of offline auditing: exports and evidence files from current and earlier releases, without a control
 //! plane.
 #![allow(
     clippy::unwrap_used,
@@ -37,7 +37,7 @@ impl Answer {
     }
 }
 
-/// Runs the command without a context, so it knows no control plane.
+/// Runs the CLI without a context, so it has no control plane to connect to.
 fn typed(arguments: &[&str]) -> Answer {
     let done = Command::new(env!("CARGO_BIN_EXE_controlplane"))
         .args(arguments)
@@ -65,7 +65,7 @@ fn approvals() -> Vec<Value> {
 }
 
 #[test]
-fn an_export_says_who_approved_what_with_which_inputs() {
+fn an_export_shows_who_approved_each_step_and_its_inputs() {
     let votes = approvals();
     assert!(!votes.is_empty());
     let vote = &votes[0];
@@ -88,7 +88,7 @@ fn an_export_says_who_approved_what_with_which_inputs() {
 }
 
 #[test]
-fn events_are_found_by_id_place_time_and_workspace() {
+fn events_can_be_filtered_by_id_position_time_and_workspace() {
     let votes = approvals();
     let vote = &votes[0];
     let count = |filters: &[&str]| {
@@ -122,7 +122,7 @@ fn events_are_found_by_id_place_time_and_workspace() {
 }
 
 #[test]
-fn a_trace_comes_from_an_export_and_from_evidence_alike() {
+fn an_export_and_an_evidence_file_produce_the_same_trace() {
     let evidence: Value = serde_json::from_str(&fs::read_to_string(EVIDENCE).unwrap()).unwrap();
     let execution = evidence["executionId"].as_str().unwrap();
     let trace = |options: &[&str]| {
@@ -148,7 +148,7 @@ fn a_trace_comes_from_an_export_and_from_evidence_alike() {
 }
 
 #[test]
-fn evidence_says_what_it_shows_and_what_it_cannot() {
+fn evidence_verification_reports_what_is_and_is_not_proven() {
     let verify = ["evidence", "verify", EVIDENCE, "--key", KEY];
     let verified = done(&[&["--json"], &verify[..]].concat()).json();
     let account = &verified["account"];
@@ -184,13 +184,13 @@ fn evidence_says_what_it_shows_and_what_it_cannot() {
 
     let told = done(&verify).out;
     for part in [
-        "asked",
+        "request",
         "by submitter",
         "verdict",
         "step",
         "vote",
-        "on inputs",
-        "not shown",
+        "  inputs",
+        "not proven",
     ] {
         let part = part.trim_start_matches("by ");
         assert!(told.contains(part), "{part}: {told}");
@@ -200,9 +200,9 @@ fn evidence_says_what_it_shows_and_what_it_cannot() {
     assert!(kept.code <= 1, "{}", kept.err);
 }
 
-/// Changes each part of the evidence in turn. The command must name the part that was changed.
+/// Modifies each part of the evidence in turn. The command must identify the modified part.
 #[test]
-fn evidence_names_the_part_that_was_changed() {
+fn evidence_verification_identifies_the_modified_part() {
     let directory = TempDir::new().unwrap();
     let file = directory.path().join("evidence.json");
     let path = file.to_str().unwrap();
@@ -260,8 +260,8 @@ fn evidence_names_the_part_that_was_changed() {
     }
     let cut = verify(&text.as_bytes()[..text.len() / 2]);
     assert_eq!(cut.code, 2);
-    assert!(cut.err.contains("cut off"), "{}", cut.err);
-    // Windows programs save text like this: with a byte order mark and CRLF, as UTF-8 or UTF-16.
+    assert!(cut.err.contains("truncated"), "{}", cut.err);
+    // Windows programs save text with a byte order mark and CRLF line endings, as UTF-8 or UTF-16.
     let marked = format!("\u{feff}{text}\r\n");
     let wide: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
     for form in [marked.as_bytes(), &wide] {
@@ -271,7 +271,7 @@ fn evidence_names_the_part_that_was_changed() {
 }
 
 #[test]
-fn what_users_wrote_moves_no_cursor() {
+fn control_characters_in_an_export_are_escaped() {
     let directory = TempDir::new().unwrap();
     let file = directory.path().join("log.jsonl");
     let log = fs::read_to_string(LOG).unwrap();

@@ -1,4 +1,4 @@
-//! The command as an operator meets it: real processes, a real broker, and what is printed.
+//! End-to-end tests of the CLI from an operator's perspective, using real processes and a real broker.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -33,9 +33,9 @@ type Calls = Arc<Mutex<Vec<Value>>>;
 
 pub struct Office {
     pub world: World,
-    /// A call with the argument `slow` waits here twice: when it arrives, and before it responds.
+    /// A call with the argument `slow` waits at this barrier twice: when it arrives, and before it responds.
     pub slow_call: Arc<Barrier>,
-    /// The address that imports use.
+    /// The server URL to import tools from.
     pub url: String,
     calls: Calls,
     bridge: Process,
@@ -77,7 +77,7 @@ impl Server {
     }
 }
 
-/// One session of the identity `submitter`.
+/// An MCP session authenticated as `submitter`.
 pub struct Agent {
     http: reqwest::Client,
     url: String,
@@ -86,8 +86,8 @@ pub struct Agent {
     requests: AtomicU64,
 }
 
-/// `get` and `set` run without approval, and `send` requires one. The argument `reply` is the result; `"crash"` gives
-/// status 500.
+/// `get` and `set` run without approval, and `send` requires one. The argument `reply` sets the result; `"crash"`
+/// returns status 500.
 async fn serve(
     State((calls, slow_call)): State<(Calls, Arc<Barrier>)>,
     Json(request): Json<Value>,
@@ -247,12 +247,12 @@ impl Office {
         self.world.again().await;
     }
 
-    /// The arguments of all calls that reached the server.
+    /// Returns the arguments of all calls that reached the server.
     pub fn calls(&self) -> Vec<Value> {
         self.calls.lock().unwrap().clone()
     }
 
-    /// An agent that waits for the end of each call.
+    /// Returns an agent that waits for each call to finish.
     pub async fn patient_agent(&self) -> Agent {
         self.agent(600).await
     }
@@ -291,7 +291,7 @@ impl Office {
     pub async fn approve_as(&self, name: &str, execution: &str) {
         let token = token_of(&self.world.ask(&["user", "add", name, "--role", "approver"]));
         let words = ["execution", "approve", execution, "--yes"];
-        // Each service reloads the principals on its own.
+        // Each service reloads the principals independently.
         let approved = eventually(|| {
             Some(as_user(&self.world, name, &token, &words))
                 .filter(|it| !it.err.contains("UNAUTHENTICATED"))
@@ -305,7 +305,7 @@ impl Office {
         self.approval(execution);
     }
 
-    /// The execution's entry in the list of pending approvals.
+    /// Returns the execution's entry in the list of pending approvals.
     pub fn approval(&self, execution: &str) -> Value {
         let position = self.world.ask(&["execution", "get", execution])["position"].clone();
         let input = json!({ "executionId": execution, "atLeast": position }).to_string();
@@ -354,7 +354,7 @@ impl Agent {
             .await
     }
 
-    /// Waits until a pending call is explained with this text. Each request waits for up to a second.
+    /// Waits until the explanation of a pending call contains `reason`. Each request waits for up to a second.
     pub async fn wait_until_pending_with(&self, execution: &str, reason: &str) {
         for _ in 0..120 {
             let arguments = json!({ "executionId": execution, "waitSeconds": 1 });
@@ -394,7 +394,7 @@ pub fn id(result: &Value) -> &str {
     execution(result)["id"].as_str().unwrap()
 }
 
-/// The id of a call that is pending.
+/// Asserts that a call is pending and returns its execution ID.
 #[track_caller]
 pub fn pending(result: &Value) -> String {
     assert_eq!(execution(result)["status"], "pending", "{result}");
@@ -406,7 +406,7 @@ pub fn contains(block: &Value, part: &str) {
     assert!(block["text"].as_str().unwrap().contains(part), "{block}");
 }
 
-/// Repeats a query until it has a result.
+/// Repeats a query until it returns a result.
 pub async fn eventually<T>(query: impl Fn() -> Option<T>) -> T {
     let found = async {
         let mut ticks = tokio::time::interval(std::time::Duration::from_millis(50));

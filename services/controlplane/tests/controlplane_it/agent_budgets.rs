@@ -1,4 +1,4 @@
-//! Budgets on attached tools, also with holds and corrections.
+//! Budgets on attached tools, including their interaction with holds and corrections.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use crate::agent::{Agent, Office, execution, pending};
 const TWICE: &str = r#"@id("twice") forbid (principal, action, resource == SkillAction::"office/set")
     unless { context has limits.sets && context.limits.sets.count <= 2 };"#;
 
-/// An office with a policy on the monthly number of calls of `set`.
+/// Starts an `Office` with a policy on the monthly number of `set` calls.
 async fn limited_office(policy: &str) -> Office {
     let office = Office::open().await;
     let directory = office.world.directory.path().join("bundle");
@@ -56,7 +56,7 @@ async fn a_cancelled_call_that_was_never_sent_releases_the_budget() {
     patient
         .call("cancel_execution", json!({ "executionId": id }))
         .await;
-    // The verifier releases the share after the execution has ended.
+    // The verifier releases the reserved budget after the execution finishes.
     let mut previews = 0;
     while sets(&patient, "preview_plan", 2).await == "denied" {
         previews += 1;
@@ -80,7 +80,7 @@ async fn held_calls_resume_in_order_and_one_at_a_time() {
     for call in &calls {
         ids.push(pending(&agent.call("office__set", call.clone()).await));
         agent
-            .wait_until_pending_with(ids.last().unwrap(), "is held")
+            .wait_until_pending_with(ids.last().unwrap(), "has been on hold")
             .await;
     }
     office.world.ask(&["execution", "cancel", &ids.remove(2)]);
@@ -110,7 +110,9 @@ async fn a_correction_does_not_remove_the_need_for_approval() {
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     patient.call("office__set", json!({})).await;
     let id = pending(&agent.call("office__set", json!({ "n": 1 })).await);
-    agent.wait_until_pending_with(&id, "waits for").await;
+    agent
+        .wait_until_pending_with(&id, "has been waiting for")
+        .await;
     // The new policy would allow the corrected call without approval.
     let bundle = office.world.directory.path().join("bundle");
     fs::write(bundle.join("own.cedar"), policy.replace("> 1", "> 9")).unwrap();

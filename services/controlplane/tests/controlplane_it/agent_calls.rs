@@ -29,7 +29,7 @@ async fn a_collected_result_or_error_is_never_returned_again() {
     }
     assert_eq!(office.calls(), expected);
 
-    // An explicit key names one call for ever.
+    // An explicit key permanently identifies one call.
     let keyed = json!({ "_callId": "once" });
     let first = agent.call("office__set", keyed.clone()).await;
     let second = agent.call("office__set", keyed).await;
@@ -99,7 +99,7 @@ async fn identical_calls_share_one_approval_and_one_effect() {
 }
 
 #[tokio::test]
-async fn a_cancellation_ends_its_own_call_and_a_disconnect_is_shown_to_approvers() {
+async fn cancellation_affects_only_its_own_call_and_approvers_see_disconnects() {
     let office = Office::open().await;
     let (agent, other) = (office.agent(0).await, office.agent(0).await);
     let cancelled = pending(&agent.call("office__send", json!({ "to": "a" })).await);
@@ -147,7 +147,7 @@ async fn an_unknown_outcome_is_not_repeated_until_an_operator_resolves_it() {
 }
 
 #[tokio::test]
-async fn an_agent_learns_of_holds_and_corrections() {
+async fn an_agent_is_informed_of_holds_and_corrections() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let sent = pending(&agent.call("office__send", json!({ "to": "all" })).await);
@@ -172,7 +172,7 @@ async fn an_agent_learns_of_holds_and_corrections() {
     assert_eq!(result["content"][0], text("call 1"));
     contains(&result["content"][1], r#"{"to":"team"}"#);
 
-    // The hold precedes the call, because a step may start on facts that are up to a second old.
+    // Place the hold before the call, because a step can start based on facts that are up to a second old.
     let place = [
         "hold",
         "place",
@@ -196,7 +196,7 @@ async fn an_agent_learns_of_holds_and_corrections() {
 async fn a_call_that_waits_for_its_server_obeys_cancellations_and_holds() {
     let mut office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
-    // The bridge serves only after it has reached the server once.
+    // The bridge starts serving only after it has reached the server once.
     patient.call("office__get", json!({})).await;
     let cancelled = pending(&agent.call("office__send", json!({ "to": "a" })).await);
     let held = pending(&agent.call("office__send", json!({ "to": "b" })).await);
@@ -223,7 +223,7 @@ async fn a_call_that_waits_for_its_server_obeys_cancellations_and_holds() {
     office.start_server();
     assert_eq!(office.calls().len(), 1);
 
-    // The approval still counts.
+    // The approval is still valid.
     office.world.ask(&["hold", "lift", "--skill", "office"]);
     assert_eq!(patient.wait_for(&held).await["content"][0], text("call 2"));
     assert_eq!(office.calls(), [json!({}), json!({ "to": "b" })]);
@@ -231,7 +231,7 @@ async fn a_call_that_waits_for_its_server_obeys_cancellations_and_holds() {
 }
 
 #[tokio::test]
-async fn a_replay_after_other_changes_is_no_success() {
+async fn a_replayed_result_is_stale_after_other_writes() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     for (between, status) in [("office__get", "completed"), ("office__set", "stale")] {
@@ -308,7 +308,7 @@ async fn a_step_of_an_unfinished_plan_makes_a_replay_stale() {
             .await,
     );
     agent
-        .wait_until_pending_with(&plan, "Step `b` waits for")
+        .wait_until_pending_with(&plan, "Step `b` has been waiting for")
         .await;
     office.wait_until_listed(&plan);
     let again = patient.call("office__send", json!({})).await;
@@ -316,7 +316,7 @@ async fn a_step_of_an_unfinished_plan_makes_a_replay_stale() {
 }
 
 #[tokio::test]
-async fn operators_do_not_repeat_what_an_agent_may_have_repeated() {
+async fn bulk_retry_skips_calls_that_an_agent_may_have_resubmitted() {
     let office = Office::open().await;
     let agent = office.patient_agent().await;
     let crash = || agent.call("office__set", json!({ "reply": "crash" }));
@@ -345,7 +345,7 @@ async fn operators_do_not_repeat_what_an_agent_may_have_repeated() {
         .world
         .ask(&["--as", "admin", "ask", "execution.retry.many", &input])
         .to_string();
-    assert!(bulk.contains("may have repeated the request"), "{bulk}");
+    assert!(bulk.contains("may have resubmitted the request"), "{bulk}");
     assert_eq!(office.calls().len(), 2);
 
     let retried = office.world.type_in(&["execution", "retry", id(&first)]);
@@ -364,7 +364,7 @@ async fn a_cancelled_request_collects_no_result() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let first = pending(&agent.call("office__send", json!({})).await);
-    // Like a client whose timeout has passed, this one cancels its request and leaves the connection open.
+    // Like a client that has timed out, this one cancels its request and leaves the connection open.
     patient.cancel(1).await;
     office.approve(&first);
     assert_eq!(patient.wait_for(&first).await["content"][0], text("call 1"));
@@ -391,7 +391,7 @@ async fn a_call_that_completed_after_its_cancellation_becomes_stale_too() {
 }
 
 #[tokio::test]
-async fn a_correction_with_a_misspelt_field_is_rejected() {
+async fn a_correction_with_a_misspelled_field_is_rejected() {
     let office = Office::open().await;
     let agent = office.agent(0).await;
     let id = pending(&agent.call("office__send", json!({ "dryRun": true })).await);
@@ -418,7 +418,7 @@ async fn a_correction_with_a_misspelt_field_is_rejected() {
 }
 
 #[tokio::test]
-async fn a_hold_on_an_actor_without_executions_gives_a_warning() {
+async fn a_hold_on_an_actor_without_executions_prints_a_warning() {
     let office = Office::open().await;
     let id = pending(&office.agent(0).await.call("office__send", json!({})).await);
     office.wait_until_listed(&id);
@@ -434,7 +434,7 @@ async fn a_hold_on_an_actor_without_executions_gives_a_warning() {
 }
 
 #[tokio::test]
-async fn a_waiting_call_learns_its_execution_id_at_shutdown() {
+async fn a_waiting_call_receives_its_execution_id_at_shutdown() {
     let office = Office::open().await;
     let patient = office.patient_agent().await;
     let call = json!({ "name": "office__set", "arguments": { "slow": true } });

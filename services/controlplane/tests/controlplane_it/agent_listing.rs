@@ -7,7 +7,7 @@ use controlplane::mcp::{
 use serde_json::{Value, json};
 
 #[test]
-fn each_action_has_a_name_of_its_own_that_leads_back_to_its_skill() {
+fn each_action_has_a_unique_tool_name_that_maps_back_to_its_skill() {
     let long = "a".repeat(70);
     let mut names = Vec::new();
     for (skill, name) in [
@@ -51,7 +51,7 @@ fn an_ordinary_schema_is_listed_unchanged() {
 }
 
 #[test]
-fn combinators_at_the_top_become_properties() {
+fn top_level_combinators_become_properties() {
     let original = json!({
         "$ref": "#/$defs/base",
         "oneOf": [

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::agent::{Office, contains, eventually, execution, id, pending};
 
 #[tokio::test]
-async fn a_plan_may_be_a_string_that_names_tools_and_runs_again_once_collected() {
+async fn a_plan_can_be_a_string_use_tool_names_and_rerun_once_collected() {
     let office = Office::open().await;
     let agent = office.patient_agent().await;
     let plan = json!({ "steps": [
@@ -51,7 +51,7 @@ async fn a_plan_that_ends_early_reports_its_completed_steps() {
         assert_eq!(execution(&result)["status"], "cancelled");
         contains(
             &result["content"][0],
-            "Completed and not undone: `a-0`, `a-1`.",
+            "Completed and not compensated: `a-0`, `a-1`.",
         );
         contains(&result["content"][1], r#"{"text":"call 2"}"#);
         contains(&result["content"][0], "Do NOT submit this plan again");
@@ -88,7 +88,9 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
         ]);
     };
     correct("a", r#"{"n": 10}"#);
-    agent.wait_until_pending_with(&id, "waits for").await;
+    agent
+        .wait_until_pending_with(&id, "has been waiting for")
+        .await;
     let prompt = office
         .world
         .type_in(&["execution", "approve", &id, "--yes"])
@@ -100,11 +102,13 @@ async fn the_compensation_of_a_corrected_call_requires_approval() {
         .wait_until_pending_with(&id, "check that this step still reverses it")
         .await;
     correct("a-undo", r#"{"n": -10}"#);
-    agent.wait_until_pending_with(&id, "waits for").await;
+    agent
+        .wait_until_pending_with(&id, "has been waiting for")
+        .await;
     office.approve_as("third", &id).await;
     contains(
         &patient.wait_for(&id).await["content"][0],
-        "It has undone `a`.",
+        "Compensated: `a`.",
     );
     assert_eq!(
         office.calls(),
@@ -126,7 +130,9 @@ async fn an_unknown_outcome_can_be_recorded_after_compensation() {
     let eager = office.agent(0).await;
     let arguments = json!({ "text": "Set it", "plan": plan });
     let waiting = pending(&eager.call("submit_plan", arguments).await);
-    eager.wait_until_pending_with(&waiting, "waits for").await;
+    eager
+        .wait_until_pending_with(&waiting, "has been waiting for")
+        .await;
     office.approve(&waiting);
     let unknown = submit().await;
     contains(&unknown["content"][0], "submit only the missing steps");
@@ -187,7 +193,7 @@ async fn cancelling_a_pending_call_succeeds() {
         .call("cancel_execution", json!({ "executionId": id }))
         .await;
     assert_eq!(cancelled["isError"], false, "{cancelled}");
-    contains(&cancelled["content"][0], "Nothing was done.");
+    contains(&cancelled["content"][0], "Nothing was executed.");
     assert!(office.calls().is_empty());
 }
 
@@ -206,7 +212,9 @@ async fn the_approver_of_a_compensation_sees_the_error_of_the_tool() {
             .call("submit_plan", json!({ "text": "Move it", "plan": plan }))
             .await,
     );
-    agent.wait_until_pending_with(&id, "waits for").await;
+    agent
+        .wait_until_pending_with(&id, "has been waiting for")
+        .await;
     let approval = office.approval(&id);
     assert!(approval.to_string().contains("no such file"), "{approval}");
     office.replays_without_differences();
@@ -250,7 +258,9 @@ async fn an_operator_supplies_an_output_only_if_a_step_reads_it() {
 
     let (eager, arguments) = (office.agent(0).await, json!({ "reply": "crash" }));
     let typed = pending(&eager.call("office__send_typed", arguments.clone()).await);
-    eager.wait_until_pending_with(&typed, "waits for").await;
+    eager
+        .wait_until_pending_with(&typed, "has been waiting for")
+        .await;
     office.approve(&typed);
     agent.wait_for(&typed).await;
     assert_eq!(resolve(&typed, "call").code, 0);
@@ -290,7 +300,7 @@ async fn an_output_from_an_operator_is_marked() {
 }
 
 #[tokio::test]
-async fn an_error_without_its_flag_stops_a_plan_and_reaches_an_agent_unchanged() {
+async fn an_unflagged_tool_error_stops_a_plan_and_reaches_the_agent_unchanged() {
     let office = Office::open().await;
     let agent = office.patient_agent().await;
     let content = json!([{ "type": "text", "text": "Database error: no such table" }]);
@@ -315,7 +325,7 @@ async fn an_error_without_its_flag_stops_a_plan_and_reaches_an_agent_unchanged()
 }
 
 #[tokio::test]
-async fn a_repeated_plan_joins_the_pending_one_whatever_its_text() {
+async fn a_repeated_plan_joins_the_pending_one_regardless_of_its_text() {
     let office = Office::open().await;
     let (agent, patient) = (office.agent(0).await, office.patient_agent().await);
     let plan = json!({ "steps": [{ "id": "a", "uses": "office__send", "with": {} }] });
@@ -326,7 +336,9 @@ async fn a_repeated_plan_joins_the_pending_one_whatever_its_text() {
         [pending(&second), pending(&submit("Send").await)],
         [id.as_str(); 2]
     );
-    agent.wait_until_pending_with(&id, "waits for").await;
+    agent
+        .wait_until_pending_with(&id, "has been waiting for")
+        .await;
     office.approve(&id);
     patient.wait_for(&id).await;
     assert_eq!(office.calls().len(), 1);
@@ -345,7 +357,7 @@ async fn compensation_requires_approval_only_while_a_write_has_an_unknown_outcom
     };
     let read = plan("office__get", json!("crash"));
     let result = patient.call("submit_plan", read).await;
-    contains(&result["content"][0], "It has undone `a`.");
+    contains(&result["content"][0], "Compensated: `a`.");
     assert_eq!(office.calls().len(), 3);
 
     let error = json!({ "content": [], "isError": true });
@@ -357,7 +369,7 @@ async fn compensation_requires_approval_only_while_a_write_has_an_unknown_outcom
         assert_eq!(office.calls().len(), calls);
         office.approve(&id);
         let result = patient.wait_for(&id).await;
-        contains(&result["content"][0], "It has undone `a`.");
+        contains(&result["content"][0], "Compensated: `a`.");
     }
     office.replays_without_differences();
 }
@@ -374,17 +386,19 @@ async fn a_completed_read_is_not_a_partial_effect() {
         .call("submit_plan", json!({ "text": "Copy it", "plan": plan }))
         .await;
     assert_eq!(execution(&failed)["status"], "failed");
-    for advice in ["Do NOT submit", "not undone"] {
+    for advice in ["Do NOT submit", "not compensated"] {
         assert!(!failed.to_string().contains(advice), "{failed}");
     }
 }
 
 #[tokio::test]
-async fn an_approver_is_warned_of_a_misspelt_input() {
+async fn an_approver_is_warned_of_a_misspelled_input() {
     let office = Office::open().await;
     let agent = office.agent(0).await;
     let id = pending(&agent.call("office__send", json!({ "dryrun": true })).await);
-    agent.wait_until_pending_with(&id, "waits for").await;
+    agent
+        .wait_until_pending_with(&id, "has been waiting for")
+        .await;
     let prompt = office
         .world
         .type_in(&["execution", "approve", &id, "--yes"])
@@ -461,7 +475,9 @@ async fn an_effect_is_still_reported_after_its_repetition_was_cancelled() {
         { "id": "b", "uses": "office/get", "needs": ["a"], "with": { "reply": { "content": [], "isError": true } } },
     ] });
     let id = world.submit(&["Send it", "--draft", &plan.to_string()]);
-    agent.wait_until_pending_with(&id, "waits for").await;
+    agent
+        .wait_until_pending_with(&id, "has been waiting for")
+        .await;
     office.approve(&id);
     assert_eq!(world.type_in(&["execution", "watch", &id]).code, 1);
     world.ask(&["execution", "retry", &id, "--from", "a", "--confirm", "a"]);
@@ -477,7 +493,7 @@ async fn an_effect_is_still_reported_after_its_repetition_was_cancelled() {
     })
     .await;
     assert!(
-        advice.contains("Completed and not undone: an earlier run of `a`."),
+        advice.contains("Completed and not compensated: an earlier run of `a`."),
         "{advice}"
     );
 
