@@ -1,89 +1,88 @@
-//! Mistakes that the simulation must find. `mistakes.patch` makes them, each where [`is`] is asked; the comment
-//! there is the thought that leads to the mistake. This module is part of `contracts` in that copy.
+//! Planted bugs that the simulation must detect. `mistakes.patch` injects each one behind a call to [`is`], with a
+//! comment that gives the faulty reasoning behind it. In the patched copy of the source, this module is part of
+//! `contracts`.
 //!
-//! A mistake is planted for one thread, as a simulated world has one.
+//! A bug is enabled per thread, because each simulation runs on one thread.
 
 use std::{fmt, str::FromStr};
 
-/// A mistake, and the rule that it breaks. Names in brackets are sections of `services/README.md`.
+/// A planted bug. Each variant documents the rule that it breaks. Names in parentheses are sections of
+/// `services/README.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Bug {
-    /// A wake-up is acknowledged only when the execution is at rest (Rest).
+    /// A wake-up is acknowledged only when the execution is idle (Rest).
     AckBeforeRest,
-    /// A repeat, or a delivery that appended nothing, arms every timer that the state waits for
-    /// (Timers).
+    /// A redelivery, or a delivery that appended nothing, arms every timer that the state is waiting for (Timers).
     LostTimer,
     /// An attempt is taken over only by a process that holds a delivery of its wake-up (Ownership).
     ForeignWakeUp,
-    /// An append counts as one's own after a conflict only if the stored bytes equal the bytes
-    /// sent (Appending).
+    /// After a conflict, a writer treats an append as its own only if the stored bytes equal the sent bytes
+    /// (Appending).
     OwnById,
     /// A message is acknowledged without an append only once the fold has reached its version
     /// (The loop).
     StaleNothing,
-    /// A vote counts for the block that it names, and for no other (States).
+    /// A vote counts only for the block that it specifies (States).
     VoteWithoutBlock,
-    /// Facts are confirmed with the catalogue's leader after the message was received
-    /// (The loop, Facts).
+    /// Facts are confirmed with the catalog's leader after the message was received (The loop, Facts).
     OldBundle,
-    /// Every append carries the guard of its version (Appending).
+    /// Every append includes an optimistic concurrency check on its version (Appending).
     NoGuard,
     /// A step's idempotency key is never the same for two executions of one plan (Plans).
     KeyForgetsExecution,
-    /// Taking an attempt over is not counted as a retry (Ownership).
+    /// A takeover does not count as a retry (Ownership).
     TakeoverIsRetry,
-    /// Stopping starts nothing new (States).
+    /// A stopping execution starts no new steps (States).
     SiblingStarts,
-    /// The requester of an execution has no vote on it (States).
+    /// The requester of an execution cannot vote on it (States).
     RequesterVotes,
     /// A vote counts if its recorded time is before the expiry of its block (States).
     LateVote,
-    /// A message that is put off is acknowledged once a timer stands in its place (The loop).
+    /// A postponed message is acknowledged only after a timer has replaced it (The loop).
     PutOffForgets,
-    /// An append without an answer has an unknown end: the same bytes are sent again (Appending).
+    /// An append without a response has an unknown outcome, so the same bytes are sent again (Appending).
     EndWithoutAppend,
-    /// The wake-up is still held when a call is sent (Ownership).
+    /// A process still holds the wake-up when it sends a call (Ownership).
     SendsAfterPause,
     /// The driver of an execution writes nothing while another writer has its turn.
     KeepsWriting,
-    /// An effect that may have happened and cannot be undone is repeated only by a person's decision
-    /// (States).
+    /// An irreversible effect with an unknown outcome is repeated only if a person decides so (States).
     RepeatsInDoubt,
-    /// A late result is taken into the record, also after the end (States).
+    /// A late result is recorded, even after the execution has finished (States).
     EndForgetsReports,
-    /// No worker is no try: the step waits for one (States).
+    /// An attempt that finds no worker does not count as a try: the step waits for one (States).
     AbsenceIsTry,
-    /// Nothing new begins that a hold covers (States).
+    /// No step starts while a hold covers it (States).
     ApprovedUnderHold,
-    /// What a person said to be done is not done again (States, Resolving).
+    /// A step that a person resolved as done does not run again (States, Resolving).
     WordIsNothing,
     /// A ready step is skipped if its condition is false (States).
     ForgetsCondition,
     /// A ready step is skipped if a step that it needs was skipped (States).
     SkippedIsDone,
-    /// A step begins after another one also if that was skipped (States).
+    /// A step that is only ordered after another one starts even if that one was skipped (States).
     AwaitsSkipped,
-    /// What ended last is undone first (Undoing).
+    /// Steps are compensated in reverse order of completion (Undoing).
     UndoneAnyhow,
-    /// Without a person's word, nobody undoes what may not have been done (Undoing).
+    /// A step with an unknown outcome is compensated only if a person decides so (Undoing).
     UndoneUnasked,
-    /// A message counts also if it came before the step that waits for it (`schemas/plans.md`, Signals).
+    /// A signal counts even if it arrived before the step that waits for it (`schemas/plans.md`, Signals).
     EarlySignalLost,
-    /// A step that a person has done again has another key (Plans).
+    /// A step that a person reopens gets a new idempotency key (Plans).
     RedoneUnderOldKey,
     /// Each item of a list has exactly one step (`schemas/plans.md`, Lists).
     ItemDoubled,
-    /// The id of a scheduled execution follows from its schedule and its time (The loop, Schedules).
+    /// The ID of a scheduled execution is derived from its schedule and its time (The loop, Schedules).
     ScheduledTwice,
-    /// A deputy votes only within the period (States).
+    /// A deputy can vote only within the delegation period (States).
     DeputyAnyTime,
-    /// Nobody approves inputs that they wrote. Rules 2 had this fault.
+    /// Nobody can approve inputs that they wrote. Rules version 2 had this bug.
     CorrectorApproves,
-    /// A step that runs again counts again in its budgets. Rules 2 had this fault.
+    /// A step that runs again counts against its budgets again. Rules version 2 had this bug.
     RepetitionIsFree,
-    /// The compensation of a corrected step requires approval. Rules 2 had this fault.
+    /// The compensation of a corrected step requires approval. Rules version 2 had this bug.
     RefundsAsPlanned,
-    /// JSON numbers are divided as doubles. Rules 2 had this fault.
+    /// JSON numbers are divided as doubles. Rules version 2 had this bug.
     DividesAsIntegers,
 }
 
@@ -176,7 +175,7 @@ impl fmt::Display for Bug {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("no bug is called `{0}`")]
+#[error("unknown bug `{0}`")]
 pub struct UnknownBug(String);
 
 impl FromStr for Bug {
@@ -194,12 +193,12 @@ thread_local! {
     static PLANTED: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
 }
 
-/// Makes the mistake, or none, on this thread from now on.
+/// Enables a bug on this thread. `None` disables it.
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
 }
 
-/// Returns true if this thread makes the mistake.
+/// Returns whether the bug is enabled on this thread.
 pub fn is(bug: Bug) -> bool {
     PLANTED.get() == Some(bug)
 }

@@ -1,22 +1,22 @@
-//! The auditor reads every event the moment it is stored, and everything that workers see. It keeps
-//! small books of its own, and reports the first rule that was broken.
+//! The auditor inspects every event when it is stored, and every request that workers receive. It keeps a small
+//! model of its own and reports the first rule violation.
 //!
-//! The auditor shares only the contracts with the deciders and their fold, so that a mistake there
-//! is not repeated here. It does no I/O and costs little per event.
+//! The auditor shares only the contracts with the deciders and their fold, so that it does not repeat their bugs.
+//! It does no I/O and has a low cost per event.
 //!
 //! * [`rule`]: the rules
 //! * [`chains`]: versions, hashes, times and writers of every aggregate
 //! * [`catalogue`]: skills and policies at each position, and the time of each change
-//! * [`auditor`], [`books`]: the auditor, and what several executions share
-//! * [`execution`], [`step`]: the books of one execution; [`decided`]: how fresh an executor's facts must be
-//! * [`planning`], [`questions`], [`votes`], [`starts`], [`ends`], [`resolving`], [`ending`]: what each
-//!   event may follow
+//! * [`auditor`], [`books`]: the auditor, and the state that executions share
+//! * [`execution`], [`step`]: the model of one execution; [`decided`]: how fresh an executor's facts must be
+//! * [`planning`], [`questions`], [`votes`], [`starts`], [`ends`], [`resolving`], [`ending`]: the preconditions of
+//!   each event
 //! * [`holds`]: holds at each position, and the steps that wait for them
 //! * [`lists`]: the steps for the items of a list
 //! * [`schedules`]: the runs of each schedule
-//! * [`undoing`]: what a run takes back once it stops
-//! * [`rests`]: the timers that an execution needs while no process works on it
-//! * [`dispatches`], [`promise`], [`promises`]: requests to workers, and answers to callers
+//! * [`undoing`]: the rollback of a stopping run
+//! * [`rests`]: the timers that an idle execution needs
+//! * [`dispatches`], [`promise`], [`promises`]: requests to workers, and responses to callers
 
 mod auditor;
 mod books;

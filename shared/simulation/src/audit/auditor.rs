@@ -1,4 +1,4 @@
-//! The auditor: takes every event and every message, and keeps the first rule that was broken.
+//! The auditor, which receives every event and message and keeps the first rule violation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,13 +60,13 @@ impl Auditor {
         }
     }
 
-    /// Sets how long a message may be on its way, in milliseconds.
+    /// Sets the maximum message latency, in milliseconds.
     pub fn allow_for_messages(&mut self, ms_max: u64) {
         self.message_ms_max = ms_max;
     }
 
-    /// Takes an event. Events come in the order in which they were stored. `at` is the true time of
-    /// storing, not the clock of a process, and never runs backwards.
+    /// Checks a stored event. Events must arrive in storage order. `at` is the true storage time, not the clock of
+    /// a process, and never decreases.
     pub fn stored(&mut self, at: Timestamp, position: Position, recorded: &Recorded) {
         *self.events.entry(recorded.event.name()).or_default() += 1;
         self.books.now = at;
@@ -74,31 +74,30 @@ impl Auditor {
         self.check(at, about, |auditor| auditor.check_event(position, recorded));
     }
 
-    /// Notes that a process received a wake-up, which is an event or a timer. The process may then
-    /// take over what was begun under that wake-up.
+    /// Records that a process received a wake-up, which is an event or a timer. The process may then take over
+    /// attempts that were started under that wake-up.
     pub fn delivered(&mut self, to: Incarnation, wake: EventId) {
         self.books.deliveries.insert((to, wake));
     }
 
-    /// Notes that the clock of a process is wrong from now on.
+    /// Records that the clock of a process is wrong from now on.
     pub fn clock_stepped(&mut self) {
         self.books.clocks_are_right = false;
     }
 
-    /// Notes that the broker gives messages to others although a process reports that it still
-    /// works on them.
+    /// Records that the broker redelivered messages to other processes although their holder reported progress.
     pub fn delivered_again(&mut self, at: Timestamp) {
         self.books.delivered_again = Some(at);
     }
 
-    /// Takes a request that has reached a worker. `at` is the time at which it left its sender,
-    /// because the sender cannot help how long it took from there.
+    /// Checks a request that reached a worker. `at` is the time at which it was sent, because the sender has no
+    /// control over network latency.
     pub fn dispatched(&mut self, at: Timestamp, dispatch: &Dispatch<'_>) {
         let about = Some(dispatch.execution);
         self.check(at, about, |auditor| auditor.check_dispatch(at, dispatch));
     }
 
-    /// Notes that a worker did what an attempt asked for.
+    /// Records that a worker performed the effect of an attempt.
     pub fn effect(
         &mut self,
         at: Timestamp,
@@ -117,36 +116,35 @@ impl Auditor {
         });
     }
 
-    /// Notes that a worker answered that it is still busy. It will be asked again.
+    /// Records that a worker responded that it is still busy. The request will be sent again.
     pub fn in_progress(&mut self, at: Timestamp, key: Digest, attempt: u32) {
         self.check(at, None, |auditor| auditor.check_in_progress(key, attempt));
     }
 
-    /// Checks a success that a caller was told. The log must contain it by now.
+    /// Checks a success response to a caller. The log must already contain the change.
     pub fn answered(&mut self, at: Timestamp, answered: &Promise) {
         self.check(at, answered.execution(), |auditor| {
             auditor.check_answer(answered)
         });
     }
 
-    /// The executions that have not ended.
+    /// Returns the unfinished executions.
     pub fn open(&self) -> Vec<AggregateId> {
         let open = self.executions.values().filter(|it| it.is_open());
         open.map(|it| it.aggregate.clone()).collect()
     }
 
-    /// The first rule that was broken.
+    /// Returns the first rule violation.
     pub fn violation(&self) -> Option<&Violation> {
         self.first.as_ref()
     }
 
-    /// The number of stored events, by name.
+    /// Returns the number of stored events, by name.
     pub fn events(&self) -> &BTreeMap<EventName, u64> {
         &self.events
     }
 
-    /// Checks what must hold at the end, once the faults have stopped and everything had its time
-    /// to end.
+    /// Runs the final checks, after the faults have stopped and every execution has had time to finish.
     pub fn close(&mut self, at: Timestamp) {
         if self.first.is_none()
             && let Err((about, fault)) = self.check_close()
@@ -155,8 +153,7 @@ impl Auditor {
         }
     }
 
-    /// Runs a check, unless a rule was broken before. After the first violation the books cannot be
-    /// trusted.
+    /// Runs a check, unless a rule has already been violated. After the first violation, the model is unreliable.
     pub(super) fn check(
         &mut self,
         at: Timestamp,
@@ -206,7 +203,7 @@ impl Auditor {
         let Some(id) = aggregate.execution_id() else {
             return broken(
                 Rule::OutOfTurn,
-                format!("`{aggregate}` has no execution's id"),
+                format!("`{aggregate}` has no execution ID"),
             );
         };
         if let Some(execution) = self.executions.get_mut(&id) {
@@ -218,8 +215,8 @@ impl Auditor {
         Ok(())
     }
 
-    /// Rejects every incident that is raised, because these worlds have no message that cannot be
-    /// processed. Only compensations may fail, and runs of a schedule may be too late.
+    /// Rejects unexpected incidents, because the simulation sends no unprocessable messages. Incidents are allowed
+    /// only for failed compensations and missed runs of a schedule.
     fn check_incident(&self, recorded: &Recorded) -> Check {
         let Event::IncidentRaised(event) = &recorded.event else {
             return Ok(());

@@ -1,4 +1,4 @@
-//! The books that several executions share.
+//! The auditor's state that is shared between executions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,33 +24,31 @@ pub(super) struct Books {
     pub schedules: Schedules,
     /// The step to which each idempotency key belongs.
     pub keys: BTreeMap<Digest, (ExecutionId, StepId)>,
-    /// The wake-ups that each process received.
+    /// The wake-ups that each process has received.
     pub deliveries: BTreeSet<(Incarnation, EventId)>,
     /// False once the clock of any process was stepped.
     pub clocks_are_right: bool,
-    /// The last time at which the broker gave messages to others although a process still worked on
-    /// them.
+    /// The last time at which the broker redelivered messages that a process was still working on.
     pub delivered_again: Option<Timestamp>,
 }
 
 impl Books {
-    /// The catalogue position that the answer to an event stored now must have seen. Entries stored
-    /// at this very instant do not count: a confirmation that began at the same instant may have
-    /// missed them.
+    /// Returns the minimum catalog position for the response to an event that is stored now. Entries with the
+    /// current timestamp are excluded, because a confirmation that started at the same time may have missed them.
     pub fn asked_at(&self) -> u64 {
         self.catalogue.before(self.now)
     }
 
-    /// Checks that something that was given up as expired was really due. Services judge expiry by
-    /// recorded times. If every clock is right, the true time must have come as far.
+    /// Checks that something that was treated as expired was really due. Services evaluate expiry by recorded
+    /// times. If all clocks are correct, the true time must also have reached the deadline.
     pub fn is_over(&self, due: Option<Timestamp>) -> Check {
         let early = due.filter(|due| self.clocks_are_right && self.now < *due);
         ensure(early.is_none(), Rule::GivenUpEarly, || {
-            format!("it is given up at {}, and is due at {early:?}", self.now)
+            format!("it expired at {} although it is due at {early:?}", self.now)
         })
     }
 
-    /// Checks that the key of an attempt belongs to its step and to no other.
+    /// Checks that the idempotency key of an attempt belongs only to its step.
     pub fn has_own_key(&mut self, execution: ExecutionId, event: &StepStarted) -> Check {
         let own = (execution, event.step_id.clone());
         let key = event.idempotency_key;
@@ -70,7 +68,7 @@ impl Books {
         self.deliveries.is_empty() || wake.is_some_and(received)
     }
 
-    /// The step to which a key belongs.
+    /// Returns the step to which an idempotency key belongs.
     pub fn key(&self, key: Digest) -> Option<(ExecutionId, StepId)> {
         self.keys.get(&key).cloned()
     }

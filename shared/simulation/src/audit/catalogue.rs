@@ -1,4 +1,4 @@
-//! The state of the catalogue at each of its sequences, and the time of each change.
+//! The state of the catalog at each sequence, and the time of each change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use super::{
 
 #[derive(Default)]
 pub(super) struct Catalogue {
-    /// The instant at which each sequence was stored.
+    /// The time at which each sequence was stored.
     instants: Vec<(Timestamp, u64)>,
     policies: BTreeMap<WorkspaceId, Policies>,
     skills: BTreeMap<(WorkspaceId, SkillKey), Vec<Standing>>,
@@ -32,7 +32,7 @@ pub(super) struct Catalogue {
 
 #[derive(Default)]
 struct Policies {
-    /// The bundles that wait for an answer, with the digest of the trust that each would bring.
+    /// The bundles whose activation is pending, each with the digest of its trust configuration.
     requested: BTreeMap<Digest, Digest>,
     /// The activated bundles, in the order of their sequences.
     active: Vec<Active>,
@@ -44,7 +44,7 @@ struct Active {
     trust: Digest,
 }
 
-/// The state of a version of a skill from a sequence on.
+/// The state of a skill version, starting at a sequence.
 struct Standing {
     sequence: u64,
     version: SkillVersion,
@@ -53,11 +53,11 @@ struct Standing {
 }
 
 struct Requested {
-    /// The catalogue position that the answer must have seen.
+    /// The minimum catalog position for the response.
     asked: u64,
     key: SkillKey,
     version: SkillVersion,
-    /// True if the skill was disabled while the request waited. The later event counts.
+    /// True if the skill was disabled while the request was pending. The later event takes precedence.
     disabled: bool,
     /// The risk tier of each action, as the manifest declares it.
     declared: BTreeMap<ActionName, RiskTier>,
@@ -75,7 +75,7 @@ impl Catalogue {
         self.instants.last().map_or(0, |(_, sequence)| *sequence)
     }
 
-    /// The last sequence that was certainly stored before an instant.
+    /// Returns the last sequence that was definitely stored before a given time.
     pub fn before(&self, instant: Timestamp) -> u64 {
         let stored = self.instants.partition_point(|(at, _)| *at < instant);
         let last = stored.checked_sub(1).and_then(|at| self.instants.get(at));
@@ -107,7 +107,7 @@ impl Catalogue {
         (last.digest == Some(pin.digest)).then_some(last.enabled)
     }
 
-    /// The risk tier that the publisher declares for an action. No policy is taken into account.
+    /// Returns the risk tier that the publisher declares for an action, ignoring policy.
     pub fn declared(
         &self,
         workspace: &WorkspaceId,
@@ -124,11 +124,11 @@ impl Catalogue {
         });
         said.copied().ok_or_else(|| super::rule::Fault {
             rule: Rule::OtherThanPlanned,
-            detail: format!("nothing is installed as `{pin}` that has `{action}`"),
+            detail: format!("no installed skill `{pin}` has the action `{action}`"),
         })
     }
 
-    /// Returns whether the catalogue contains what a caller was told.
+    /// Returns whether the catalog contains the change that was confirmed to a caller.
     pub fn has_stored(&self, answered: &Promise) -> bool {
         let stands =
             |workspace: &WorkspaceId, key: &SkillKey, which: &dyn Fn(&Standing) -> bool| {
@@ -175,7 +175,7 @@ impl Catalogue {
         }
     }
 
-    /// Returns whether the facts at `sequence` also held at some time between two instants.
+    /// Returns whether the facts at `sequence` were also current at some time in an interval.
     pub fn holds_between(
         &self,
         workspace: &WorkspaceId,
@@ -188,12 +188,12 @@ impl Catalogue {
             .any(|sequence| self.facts(workspace, pin, sequence) == decided)
     }
 
-    /// Checks that a position named by an event exists, and is not older than `least`.
+    /// Checks that the position in an event exists and is at least `least`.
     pub fn is_fresh(&self, named: u64, least: u64, what: impl FnOnce() -> String) -> Check {
         let end = self.end();
         ensure(least <= named && named <= end, Rule::StaleFacts, || {
             format!(
-                "{} names position {named} of the catalogue, which had {least} and has {end}",
+                "{} specifies catalog position {named}, expected {least} to {end}",
                 what()
             )
         })
@@ -207,21 +207,23 @@ impl Catalogue {
     ) -> Check {
         let active = self.policy(workspace, sequence);
         ensure(named == active, Rule::OtherPolicy, || {
-            format!("a verdict at position {sequence} names policy {named:?}, not {active:?}")
+            format!(
+                "a verdict at position {sequence} specifies policy {named:?}, expected {active:?}"
+            )
         })
     }
 
     pub fn unanswered(&self) -> Option<String> {
         let installation = self.requested.values().next().map(|requested| {
             format!(
-                "the installation of `{}` {} was not answered",
+                "the installation of `{}` {} is still pending",
                 requested.key, requested.version
             )
         });
         let activation = || {
             let mut waiting = self.policies.values().flat_map(|it| it.requested.keys());
             let hash = waiting.next()?;
-            Some(format!("the activation of {hash} was not answered"))
+            Some(format!("the activation of {hash} is still pending"))
         };
         installation.or_else(activation)
     }
@@ -231,7 +233,7 @@ impl Catalogue {
         let workspace = recorded.subject.aggregate.workspace();
         #[expect(
             clippy::wildcard_enum_match_arm,
-            reason = "what is neither skill nor policy takes up a position; holds have books of their own"
+            reason = "other events only occupy a position; holds are tracked separately"
         )]
         match &recorded.event {
             Event::SkillInstallRequested(event) => {
@@ -304,7 +306,7 @@ impl Catalogue {
         let request = self.requested.remove(&(workspace.clone(), id));
         request.ok_or_else(|| super::rule::Fault {
             rule: Rule::OutOfTurn,
-            detail: format!("installation {id} was answered without being asked for"),
+            detail: format!("installation {id} was decided without a request"),
         })
     }
 
@@ -313,12 +315,12 @@ impl Catalogue {
         let trust = policies.and_then(|policies| policies.requested.remove(&hash));
         trust.ok_or_else(|| super::rule::Fault {
             rule: Rule::OutOfTurn,
-            detail: format!("policy {hash} was answered without being asked for"),
+            detail: format!("policy {hash} was decided without a request"),
         })
     }
 
-    /// Checks that an installation was judged on the catalogue as it stood after the request, with
-    /// the trust that was active there.
+    /// Checks that an installation was evaluated against a catalog no older than the request, with the trust
+    /// configuration that was active at that position.
     fn judged(
         &self,
         workspace: &WorkspaceId,
@@ -327,13 +329,13 @@ impl Catalogue {
         trust: Digest,
     ) -> Check {
         self.is_fresh(catalogue, request.asked, || {
-            format!("the answer on `{}` {}", request.key, request.version)
+            format!("the decision on `{}` {}", request.key, request.version)
         })?;
         let active = self.active(workspace, catalogue);
         let expected = active.map_or_else(|| Trust::default().digest(), |active| active.trust);
         ensure(trust == expected, Rule::OtherPolicy, || {
             format!(
-                "`{}` {} was held against trust {trust} at position {catalogue}, not {expected}",
+                "`{}` {} was verified against trust {trust} at position {catalogue}, expected {expected}",
                 request.key, request.version
             )
         })
@@ -392,7 +394,7 @@ fn is_of(request: &Requested, key: &SkillKey, version: Option<&SkillVersion>) ->
     let same = request.key == *key && version.is_none_or(|version| request.version == *version);
     ensure(same, Rule::OutOfTurn, || {
         format!(
-            "`{key}` {version:?} was answered, and `{}` {} was asked for",
+            "the decision is for `{key}` {version:?} and the request was for `{}` {}",
             request.key, request.version
         )
     })

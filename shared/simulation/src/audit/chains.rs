@@ -31,17 +31,21 @@ impl Chains {
         let tail = self.0.get_mut(aggregate);
         let expected = tail.as_ref().map_or(1, |tail| tail.version + 1);
         ensure(version == expected, Rule::Versions, || {
-            format!("`{name}` of {aggregate} is version {version}, and {expected} is next")
+            format!("`{name}` of {aggregate} has version {version}, expected {expected}")
         })?;
         let before = tail.as_ref().map(|tail| tail.hash);
         let named = recorded.attributes.prev_hash;
         ensure(named == before, Rule::Chain, || {
-            format!("version {version} of {aggregate} names {named:?}, not {before:?}")
+            format!(
+                "version {version} of {aggregate} has the previous hash {named:?}, expected {before:?}"
+            )
         })?;
         if let Some(tail) = &tail {
             let (time, last) = (recorded.time(), tail.time);
             ensure(time >= last, Rule::Times, || {
-                format!("version {version} of {aggregate} is of {time}, after {last}")
+                format!(
+                    "version {version} of {aggregate} has the time {time}, earlier than the previous event's {last}"
+                )
             })?;
         }
         let next = Tail {

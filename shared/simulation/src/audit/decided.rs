@@ -1,22 +1,22 @@
-//! The earliest time at which the executor may have decided what it stores.
+//! The earliest time at which the executor can have made the decision that it stores.
 //!
-//! A decision is made on a fold that holds every event before the first one that it yields. The
-//! version guard ensures this. So the facts of the decision were confirmed after the last of those
-//! events was stored, or at most half a second before: `services/README.md`, "The loop". Slow
-//! appends, or a pause between them, do not change this, so the rule needs no allowance for them.
+//! The optimistic concurrency check ensures that a decision is based on a fold of every event before the first one
+//! that it produces. The decision's facts were therefore confirmed after the last of those events was stored, or at
+//! most half a second earlier: `services/README.md`, "The loop". Slow appends and pauses between appends do not
+//! affect this, so the rule needs no tolerance for them.
 
 use contracts::{event::Service, record::Recorded, time::Timestamp};
 
-/// The time for which the executor shares its facts between decisions, in milliseconds. The 2 ms
-/// allow for instants that are rounded to whole milliseconds.
+/// How long the executor reuses its facts between decisions, in milliseconds. The extra 2 ms cover the rounding of
+/// timestamps to whole milliseconds.
 const FACTS_SHARED_FOR_MS: i64 = 500 + 2;
 
 pub(super) struct Decided {
     /// The time at which the last event before the decision was stored.
     since: Timestamp,
     last: Timestamp,
-    /// The recorded time that the executor's events of one decision have in common. If two
-    /// decisions look like one, the rule becomes weaker but never wrong.
+    /// The recorded time that all events of one executor decision share. If two decisions have the same time, the
+    /// check is weaker but never reports a false violation.
     at: Option<Timestamp>,
 }
 
@@ -39,7 +39,7 @@ impl Decided {
         self.last = now;
     }
 
-    /// The earliest time at which the facts may have been confirmed.
+    /// Returns the earliest time at which the facts can have been confirmed.
     pub fn facts_since(&self) -> Timestamp {
         Timestamp::from_millis(self.since.as_millis() - FACTS_SHARED_FOR_MS)
     }

@@ -1,4 +1,4 @@
-//! Checks on what workers see: requests and effects.
+//! Checks for worker requests and their effects.
 
 use contracts::{
     canonical::Digest,
@@ -15,16 +15,15 @@ use super::{
     step::{Attempt, Step},
 };
 
-/// The greatest age of the facts of a start when its request is sent, apart from the time that
-/// messages take. After one second the executor looks again. The 2 ms allow for instants that are
-/// rounded to whole milliseconds.
+/// The maximum age of a start's facts when its request is sent, excluding message latency. After one second, the
+/// executor refreshes them. The extra 2 ms cover the rounding of timestamps to whole milliseconds.
 const FACTS_AGE_MS_MAX: u64 = 1000 + 2;
 
-/// The number of messages between such a look and the request: the answer with the last sequence,
-/// the question for the entries up to it, and the answer to that question.
+/// The number of messages between such a refresh and the request: the response with the last sequence, the query
+/// for the entries up to it, and the response to that query.
 const MESSAGES_SINCE_FACTS: u64 = 3;
 
-/// The longest time until a process knows that the broker gave its wake-up to another process.
+/// The maximum time until a process learns that the broker redelivered its wake-up to another process.
 const GIVEN_AWAY_MS: u64 = 30_000;
 
 /// A request that was sent to a worker.
@@ -38,7 +37,7 @@ pub struct Dispatch<'a> {
     pub version: &'a SkillVersion,
     pub action: &'a ActionName,
     pub inputs: &'a Value,
-    /// True if the sender, or everything at once, stood still a moment before.
+    /// True if the sender, or the whole system, was paused shortly before.
     pub was_paused: bool,
 }
 
@@ -59,8 +58,8 @@ impl Auditor {
         let again = attempt.dispatched > 0;
         attempt.dispatched += 1;
         if again {
-            // A sender that hears that the worker is still busy asks again under the same key until
-            // the time of the attempt is over. It does not look at the log in between.
+            // If the worker responds that it is still busy, the sender repeats the request with the same key until
+            // the attempt times out. It does not read the log in between.
             return ensure(
                 attempt.dispatched <= attempt.in_progress + 1,
                 Rule::DispatchedTwice,
@@ -72,14 +71,14 @@ impl Auditor {
                 },
             );
         }
-        // `services/README.md`, "Driving an execution": a sender's own `step.started` is stored
-        // before it dispatches, and no other process receives its wake-up while it reports to the
-        // broker often enough. If the broker gives the wake-up to others all the same, the sender
-        // finds out from the log. It looks there if a second has passed since its decision, and it
-        // cannot know what was stored while the answer was on its way.
+        // `services/README.md`, "Driving an execution": a sender's own `step.started` is stored before it
+        // dispatches, and no other process receives its wake-up while it reports progress to the broker often
+        // enough. If the broker redelivers the wake-up anyway, the sender learns of it from the log. It reads the
+        // log if a second has passed since its decision, and cannot see events that were stored while the response
+        // was in flight.
         let stored_at = attempt.stored_at;
         ensure(sent >= stored_at, Rule::DispatchWithoutStart, || {
-            format!("attempt {number} of step `{id}`, sent at {sent}, was stored at {stored_at}")
+            format!("attempt {number} of step `{id}` was sent at {sent} and stored at {stored_at}")
         })?;
         let given_away = self
             .books
@@ -94,12 +93,12 @@ impl Auditor {
             let how = if attempt.was_taken_over {
                 "was taken over"
             } else {
-                "had ended"
+                "had finished"
             };
             format!("attempt {number} of step `{id}`, sent at {sent}, {how} at {over:?}")
         })?;
         if attempt.is_takeover || dispatch.was_paused {
-            // The facts were checked when the effect began, and are not checked again.
+            // The facts were checked when the effect started, and are not checked again.
             return Ok(());
         }
         let old_after_ms = FACTS_AGE_MS_MAX + MESSAGES_SINCE_FACTS * self.message_ms_max;
@@ -116,8 +115,8 @@ impl Auditor {
             let end = self.books.catalogue.end();
             let now = self.books.catalogue.facts(&workspace, &pin, end);
             format!(
-                "attempt {number} of step `{id}` was started at position {} on {decided:?}; \
-                 since {since} it is {now:?}",
+                "attempt {number} of step `{id}` was started at position {} with {decided:?}; since {since} \
+                 the facts are {now:?}",
                 attempt.catalogue
             )
         })
@@ -141,14 +140,16 @@ impl Auditor {
             || format!("attempt {number} of step `{step}` was not dispatched"),
         )?;
         ensure(!attempt.is_done_after_all(), Rule::DoneAfterAll, || {
-            format!("attempt {number} of step `{step}` had failed as not done")
+            format!(
+                "attempt {number} of step `{step}` had already failed with the outcome `not_done`"
+            )
         })?;
         happens_once(books, step)
     }
 
     pub(super) fn check_in_progress(&mut self, key: Digest, number: u32) -> Check {
         let Some((id, step)) = self.books.key(key) else {
-            return broken(Rule::EffectUnasked, format!("nothing has the key {key}"));
+            return broken(Rule::EffectUnasked, format!("no step has the key {key}"));
         };
         let Some(execution) = self.executions.get_mut(&id) else {
             return Ok(());
@@ -198,9 +199,8 @@ fn is_as_planned(execution: &Execution, dispatch: &Dispatch<'_>) -> Check {
     )
 }
 
-/// Checks that an effect happened only once. Of the attempts that had the effect, only the last may
-/// have a known outcome. Each one before it was taken over, or recorded as unknown, before the next
-/// one began.
+/// Checks that an effect happened only once. Of the attempts that had the effect, only the last may have a known
+/// outcome. Each earlier one must have been taken over, or recorded as unknown, before the next one started.
 fn happens_once(step: &Step, id: &StepId) -> Check {
     let mut had = step
         .attempts
@@ -218,7 +218,7 @@ fn happens_once(step: &Step, id: &StepId) -> Check {
     let known = had.find(|(_, attempt)| attempt.effects > 1 || !attempt.is_unknown());
     ensure(known.is_none(), Rule::EffectTwice, || {
         let before = known.map(|(number, attempt)| (number, attempt.end));
-        format!("attempt {last} of step `{id}` had an effect, and so had {before:?}")
+        format!("attempt {last} of step `{id}` had an effect, and so did {before:?}")
     })
 }
 

@@ -1,4 +1,4 @@
-//! The stop and the end of an execution, and its retries.
+//! Checks for stopping, finishing and retrying an execution.
 
 use contracts::{
     events::{
@@ -20,7 +20,7 @@ use super::{
     step::Step,
 };
 
-/// `services/README.md`, "States": a manual start has seven days.
+/// `services/README.md`, "States": a manual start expires after seven days.
 const START_EXPIRES_AFTER_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 /// The reason that the executor gives for stopping an execution.
@@ -41,7 +41,10 @@ impl Execution {
         let of_run = self.stage == Stage::Running && event.run_id == Some(self.run());
         let has_cause = self.is_under_way() || self.to_undo().is_some();
         ensure(of_run && has_cause, Rule::OutOfTurn, || {
-            format!("it stops at {:?}, for run {:?}", self.stage, event.run_id)
+            format!(
+                "it stopped in stage {:?}, for run {:?}",
+                self.stage, event.run_id
+            )
         })?;
         let reason = Reason {
             code: event.code,
@@ -61,7 +64,10 @@ impl Execution {
             number: self.runs + u32::from(observed),
         };
         ensure(event.run_id == run, Rule::OtherRun, || {
-            format!("run {} was completed, and {run} is under way", event.run_id)
+            format!(
+                "run {} completed while the active run is {run}",
+                event.run_id
+            )
         })?;
         let permitted = if observed {
             let verdict = self.verdict.as_ref().map(|verdict| verdict.verdict);
@@ -72,13 +78,13 @@ impl Execution {
             self.stage == Stage::Running
         };
         ensure(permitted, Rule::OutOfTurn, || {
-            format!("run {} was completed at {:?}", event.run_id, self.stage)
+            format!("run {} completed in stage {:?}", event.run_id, self.stage)
         })?;
         let mut steps = self.steps.iter().filter(|(_, step)| step.undoes.is_none());
         let open = steps.find(|(_, step)| !step.is_done());
         ensure(observed || open.is_none(), Rule::EndedUnderWay, || {
             let id = open.map(|(id, _)| id.as_str()).unwrap_or_default();
-            format!("it was completed, and step `{id}` is not")
+            format!("it completed while step `{id}` is unfinished")
         })?;
         self.stage = Stage::Ended(End::Completed);
         Ok(())
@@ -93,19 +99,25 @@ impl Execution {
         let running = self.stage == Stage::Running;
         let run = running.then(|| self.run());
         ensure(event.run_id == run, Rule::OtherRun, || {
-            format!("run {:?} failed, and {run:?} is under way", event.run_id)
+            format!(
+                "run {:?} failed while the active run is {run:?}",
+                event.run_id
+            )
         })?;
         ensure(!self.is_under_way(), Rule::EndedUnderWay, || {
-            "it failed while an attempt is under way".to_owned()
+            "it failed while an attempt is running".to_owned()
         })?;
         ensure(self.to_undo().is_none(), Rule::NotUndone, || {
-            format!("it failed, and step `{:?}` is to be undone", self.to_undo())
+            format!(
+                "it failed while step `{:?}` needs compensation",
+                self.to_undo()
+            )
         })?;
         let code = event.error_code;
         if let Some(stop) = self.stop {
             ensure(code == stop, Rule::Reason, || {
                 format!(
-                    "it failed with {} after a stop for {}",
+                    "it failed with {} after stopping with {}",
                     code.as_str(),
                     stop.as_str()
                 )
@@ -131,14 +143,14 @@ impl Execution {
     fn holds(&self, reason: &Reason<'_>, books: &Books) -> Check {
         if let Some(named) = reason.catalogue {
             let least = books.catalogue.before(self.decided.facts_since());
-            let what = || format!("a stop for {}", reason.code.as_str());
+            let what = || format!("a stop with {}", reason.code.as_str());
             books.catalogue.is_fresh(named, least, what)?;
         }
         let id = reason.step;
         let step = id.and_then(|id| self.steps.get(id));
         let holds = match reason.code {
-            // People decide the first two, and their own event stops the execution. No history here
-            // is ever full.
+            // The first two are decisions by people, whose own event stops the execution. No simulated history
+            // reaches the size limit.
             FailureCode::Cancelled | FailureCode::ApprovalRejected | FailureCode::HistoryFull => {
                 false
             }
@@ -149,8 +161,8 @@ impl Execution {
                 let verdict = self.verdict_on(id, step);
                 verdict.is_none_or(|verdict| verdict.verdict == Verdict::Blocked)
             }),
-            // A step that failed for good stops the execution by its own event. What remains here
-            // is a step whose inputs cannot be built.
+            // A permanently failed step stops the execution with its own event. The only remaining case is a step
+            // whose inputs cannot be resolved.
             FailureCode::StepFailed => step.is_some_and(|step| step.is_bound && step.is_waiting()),
             FailureCode::SkillUnavailable => {
                 step.zip(reason.catalogue).is_some_and(|(step, sequence)| {
@@ -158,7 +170,7 @@ impl Execution {
                     !books.catalogue.enabled(workspace, &step.uses, sequence)
                 })
             }
-            // A reported result is recorded before the deadline acts.
+            // A reported result is recorded before the deadline takes effect.
             FailureCode::DeadlineExceeded => {
                 let is_reported = self.steps.values().any(|step| step.is_reported);
                 !is_reported && self.deadlines().any(|due| reason.time >= due)
@@ -180,7 +192,7 @@ impl Execution {
         ensure(holds, Rule::Reason, || {
             let (code, time) = (reason.code.as_str(), reason.time);
             let step = id.map(StepId::as_str).unwrap_or_default();
-            format!("it stops for {code} at {time}, step `{step}`, and nothing says so")
+            format!("no event justifies stopping with {code} at {time}, step `{step}`")
         })
     }
 
@@ -192,8 +204,8 @@ impl Execution {
         self.deadline.into_iter().chain(start)
     }
 
-    /// Prepares the next run. Completed effects stay, everything else begins anew, and attempts
-    /// keep counting.
+    /// Prepares the next run. Completed effects are kept, all other steps are reset, and attempt numbers keep
+    /// increasing.
     pub(super) fn retried(&mut self, recorded: &Recorded, event: &RetryRequested) -> Check {
         if !event.compensations.is_empty() {
             return self.rollback_resumed(event);

@@ -1,4 +1,4 @@
-//! The recorded ends of a step's attempts.
+//! Checks for the events that finish a step's attempts.
 
 use contracts::{
     events::{
@@ -17,7 +17,7 @@ use super::{
     step::{End, State, Step},
 };
 
-/// The time that a step waits for a worker, and the longest time until it looks for one again.
+/// How long a step waits for a worker, and the maximum interval between checks for one.
 const WORKER_AWAITED_MS: u64 = 15 * 60 * 1000;
 const LOOK_MS_MAX: u64 = 10_000;
 
@@ -31,7 +31,7 @@ impl Execution {
             Rule::OutOfTurn,
             || {
                 format!(
-                    "attempt {} of step `{id}` was accepted at {state:?}",
+                    "attempt {} of step `{id}` was accepted in state {state:?}",
                     event.attempt
                 )
             },
@@ -47,7 +47,7 @@ impl Execution {
         let (state, was_started) = (step.state, !step.attempts.is_empty());
         let is_done = matches!(state, State::Completed | State::Skipped);
         ensure(was_started && !is_done, Rule::OutOfTurn, || {
-            format!("step `{id}` was reported at {state:?}")
+            format!("step `{id}` was reported in state {state:?}")
         })?;
         step.reports += 1;
         let was_done = event.outcome == ReportedOutcome::Completed;
@@ -65,21 +65,20 @@ impl Execution {
         let step = self.step(id)?;
         let state = step.state;
         ensure(state == State::Waiting, Rule::OutOfTurn, || {
-            format!("step `{id}` was skipped at {state:?}")
+            format!("step `{id}` was skipped in state {state:?}")
         })?;
         let step = self.steps.get(id);
         let is_needless =
             step.is_some_and(|step| self.has_what_it_needs(step) && self.is_needless(step));
         ensure(is_needless, Rule::SkippedWithoutReason, || {
-            format!("step `{id}` was skipped, and nothing speaks against it")
+            format!("step `{id}` was skipped without a reason")
         })?;
         let step = self.step(id)?;
         step.state = State::Skipped;
         Ok(())
     }
 
-    /// Takes a success. The first one counts, whichever attempt brought it, even while the step
-    /// waits for its next try.
+    /// Checks a success. The first success of any attempt counts, even while the step is waiting to be retried.
     pub(super) fn step_completed(&mut self, event: &StepCompleted, books: &Books) -> Check {
         let (id, number) = (&event.step_id, event.attempt);
         self.is_signalled(event)?;
@@ -87,7 +86,7 @@ impl Execution {
         let state = step.state;
         let ended = matches!(state, State::Completed | State::Skipped);
         ensure(!ended, Rule::OneEnd, || {
-            format!("attempt {number} of step `{id}` was completed at {state:?}")
+            format!("attempt {number} of step `{id}` completed in state {state:?}")
         })?;
         let digest = value_digest(&event.output);
         ensure(
@@ -103,7 +102,7 @@ impl Execution {
         let done = !step.is_workers() || step.attempts.values().any(|it| it.effects > 0);
         attempt(step, id, number)?.ended(End::Completed, books.now);
         ensure(done, Rule::CompletedWithoutEffect, || {
-            format!("step `{id}` was completed, and no worker did it")
+            format!("step `{id}` completed although no worker performed it")
         })?;
         step.state = State::Completed;
         step.output = Some(event.output.clone());
@@ -114,21 +113,24 @@ impl Execution {
         Ok(())
     }
 
-    /// The message that a step waits for, if there is one.
+    /// Returns the signal that a step waits for, if it has been received.
     fn awaited(&self, id: &StepId) -> Option<&Value> {
         let step = self.steps.get(id).filter(|it| it.is_gate())?;
         let name: SignalName = step.with.get("name")?.as_str()?.parse().ok()?;
         self.signals.get(&name)
     }
 
-    /// Checks that a step that waits for a message brings the one that came.
+    /// Checks that a signal step outputs the signal that was received.
     fn is_signalled(&self, event: &StepCompleted) -> Check {
         let id = &event.step_id;
         let is_gate = self.steps.get(id).is_some_and(Step::is_gate);
         let signal = self.awaited(id);
         let is_it = signal.is_some_and(|data| event.output.get("data") == Some(data));
         ensure(!is_gate || is_it, Rule::Signal, || {
-            format!("step `{id}` brings {}, and {signal:?} came", event.output)
+            format!(
+                "step `{id}` output {} after receiving {signal:?}",
+                event.output
+            )
         })
     }
 
@@ -137,10 +139,10 @@ impl Execution {
         let (id, number) = (&event.step_id, event.attempt);
         let is_missed = event.error_code == "NO_SIGNAL" && self.awaited(id).is_some();
         ensure(!is_missed, Rule::Signal, || {
-            format!("step `{id}` has missed a message that came")
+            format!("step `{id}` missed a signal that was received")
         })?;
         let step = self.step(id)?;
-        // What undoes a step is tried again all the same.
+        // Compensation steps are retried even while the execution is stopping.
         let is_stopping = stops && step.undoes.is_none();
         let under_way = step.under_way();
         let ended = attempt(step, id, number)?;
@@ -149,10 +151,14 @@ impl Execution {
         }
         ended.ended(End::Failed(event.outcome), books.now);
         ensure(!ended.is_done_after_all(), Rule::DoneAfterAll, || {
-            format!("attempt {number} of step `{id}` failed as not done, and a worker did it")
+            format!(
+                "attempt {number} of step `{id}` failed with the outcome `not_done` although a worker performed it"
+            )
         })?;
         ensure(under_way == Some(number), Rule::SupersededFailure, || {
-            format!("attempt {number} of step `{id}` failed, and {under_way:?} is under way")
+            format!(
+                "attempt {number} of step `{id}` failed while the current attempt is {under_way:?}"
+            )
         })?;
         let mut is_awaited = false;
         let pause = event
@@ -169,7 +175,7 @@ impl Execution {
             is_awaited = event.failed_at.since_ms(since) + pause < most;
         } else {
             step.awaits_worker_since = None;
-            // Such an attempt was never sent, so it is not a try either.
+            // Such an attempt was never sent, so it does not count as a try either.
             let was_withdrawn = event.error_code == "FACTS_CHANGED";
             step.tries = step.tries.saturating_sub(was_withdrawn.into());
         }
@@ -188,7 +194,7 @@ impl Execution {
         let again = (event.retryable || event.unsent) && !is_stopping && left && !asks;
         ensure(tried_again == again, Rule::Tries, || {
             format!(
-                "after {} of {} tries of step `{id}`, `{}` (retryable: {}) is tried again: {tried_again}",
+                "after {} of {} tries of step `{id}`, `{}` (retryable: {}) is retried: {tried_again}",
                 step.tries, step.retry.max_attempts, event.error_code, event.retryable
             )
         })?;
@@ -202,7 +208,7 @@ impl Execution {
             let backs_off = event.failed_at.plus_ms(least) <= at && at <= latest;
             ensure(backs_off, Rule::Tries, || {
                 let failed_at = event.failed_at;
-                format!("step `{id}` failed at {failed_at} and is tried again at {at}")
+                format!("step `{id}` failed at {failed_at} and is retried at {at}")
             })?;
         }
         step.not_before = event.next_attempt_at;
@@ -228,7 +234,7 @@ fn attempt<'a>(
         Some(attempt) => Ok(attempt),
         None => broken(
             Rule::EndWithoutStart,
-            format!("attempt {number} of step `{id}` ended and was never started"),
+            format!("attempt {number} of step `{id}` finished without having started"),
         ),
     }
 }

@@ -1,4 +1,4 @@
-//! The books of one execution, and the events that belong to no single step.
+//! The auditor's model of one execution, and checks for events that are not specific to a step.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,27 +31,27 @@ pub(super) struct Execution {
     pub id: ExecutionId,
     pub aggregate: AggregateId,
     pub requester: Actor,
-    /// The start, the mode and the deadline that the intent asked for.
+    /// The start type, mode and deadline that the intent specified.
     pub start: Start,
     pub mode: Mode,
     pub deadline: Option<Timestamp>,
     pub stage: Stage,
-    /// The number of drafts that were asked for.
+    /// The number of drafts requested.
     pub drafts: u32,
     /// The last draft, or null if there is none.
     pub draft: Value,
     pub plan: Option<Plan>,
     pub verdict: Option<PlanVerdict>,
-    /// The number of verdicts that the plan has had.
+    /// The number of verdicts on the plan.
     pub verdicts: u32,
-    /// The mode of the next run: that of a manual start, or that of the run that is tried again.
+    /// The mode of the next run, taken from a manual start or from the run that is being retried.
     pub wanted: Option<Mode>,
-    /// The number of runs that have begun.
+    /// The number of runs started.
     pub runs: u32,
-    /// The mode of the run under way.
+    /// The mode of the active run.
     pub run_mode: Mode,
     pub paused: bool,
-    /// The pauses of each run that was paused, by its number.
+    /// The pauses of each paused run, by run number.
     pub pauses: BTreeMap<u32, Pauses>,
     /// The numbers of the runs for which a retry was requested.
     pub retries: BTreeSet<u32>,
@@ -60,18 +60,17 @@ pub(super) struct Execution {
     /// The step whose compensation was started last.
     pub compensating: Option<StepId>,
     pub steps: BTreeMap<StepId, Step>,
-    /// What was signalled, by name.
+    /// The received signals, by name.
     pub signals: BTreeMap<SignalName, Value>,
-    /// The latest catalogue position that an event names.
+    /// The latest catalog position specified in an event.
     pub facts: u64,
-    /// The earliest time at which the event stored now may have been decided.
+    /// The earliest time at which the current event can have been decided.
     pub decided: Decided,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
-    /// The execution waits for the planner. `asked` is the catalogue position that the answer must
-    /// have seen.
+    /// Waiting for the planner. `asked` is the minimum catalog position for the response.
     Received {
         asked: u64,
     },
@@ -82,8 +81,7 @@ pub(super) enum Stage {
         asked: u64,
     },
     DraftRefused,
-    /// The execution waits for the verifier. `asked` is the catalogue position that the answer must
-    /// have seen.
+    /// Waiting for the verifier. `asked` is the minimum catalog position for the response.
     Compiled {
         asked: u64,
     },
@@ -117,7 +115,7 @@ impl Execution {
             let name = recorded.event.name();
             return broken(
                 Rule::OutOfTurn,
-                format!("an execution begins with `{name}`"),
+                format!("an execution starts with `{name}`"),
             );
         };
         let aggregate = recorded.subject.aggregate.clone();
@@ -214,7 +212,7 @@ impl Execution {
                 let data = event.data.clone().unwrap_or_default();
                 let earlier = self.signals.insert(event.name.clone(), data);
                 ensure(earlier.is_none(), Rule::Signal, || {
-                    format!("`{}` was signalled before", event.name)
+                    format!("signal `{}` was already received", event.name)
                 })
             }
             Event::ExecutionCommented(_) | Event::CallerReported(_) => Ok(()),
@@ -245,15 +243,14 @@ impl Execution {
         }
     }
 
-    /// Checks an event of any kind against the state of the execution, which may have ended, be
-    /// stopping, be paused or be past its deadline. The event must also name the right run.
+    /// Checks any event against the state of the execution, which may be finished, stopping, paused or past its
+    /// deadline. The event must also refer to the correct run.
     fn gate(&self, recorded: &Recorded) -> Check {
         let name = recorded.event.name();
         let version = recorded.version();
         let event = &recorded.event;
         if let Stage::Ended(end) = self.stage {
-            // A late result, or the word of a person, is recorded for the run that failed, and changes
-            // nothing else.
+            // A late result or a person's decision is recorded for the failed run, and changes nothing else.
             let is_told = matches!(
                 event,
                 Event::StepReported(_)
@@ -310,7 +307,7 @@ impl Execution {
                     | Event::StepBlocked(_)
             ) && !takes_over;
             ensure(!begins, Rule::WhilePaused, || {
-                format!("`{name}` at version {version} is stored while it is paused")
+                format!("`{name}` at version {version} is stored while the execution is paused")
             })?;
         }
         let under_way = self.stage == Stage::Running;
@@ -319,7 +316,7 @@ impl Execution {
             Some(run) => ensure(under_way && run == self.run(), Rule::OtherRun, || {
                 let own = self.run();
                 format!(
-                    "`{name}` at version {version} is of run {run}; {own} is at {:?}",
+                    "`{name}` at version {version} refers to run {run}; {own} is in stage {:?}",
                     self.stage
                 )
             }),
@@ -332,7 +329,7 @@ impl Execution {
         };
         let (name, version, last) = (recorded.event.name(), recorded.version(), self.facts);
         ensure(named >= last, Rule::FactsBackwards, || {
-            format!("`{name}` at version {version} names position {named}, after {last}")
+            format!("`{name}` at version {version} specifies position {named}, after {last}")
         })?;
         self.facts = named;
         Ok(())
@@ -346,7 +343,7 @@ impl Execution {
         )
     }
 
-    /// The run under way, or the last one.
+    /// Returns the active run, or else the last one.
     pub fn run(&self) -> RunId {
         RunId {
             execution: self.id,
@@ -365,8 +362,8 @@ impl Execution {
         })
     }
 
-    /// The current verdict on a step: the answer to its last proposal, or else the one in the
-    /// plan's verdict.
+    /// Returns the current verdict on a step: the response to its last proposal, or else its entry in the plan's
+    /// verdict.
     pub fn verdict_on<'a>(&'a self, id: &StepId, step: &'a Step) -> Option<&'a StepVerdict> {
         let judged = step.judgement.as_ref().map(|judgement| &judgement.verdict);
         judged.or_else(|| self.verdict.as_ref()?.steps.get(id))
@@ -382,7 +379,7 @@ impl Execution {
             .all(|id| self.steps.get(id).is_some_and(Step::is_done))
     }
 
-    /// The result of a step that is over, for the steps after it.
+    /// Returns the result of a finished step, as later steps see it.
     pub fn given(&self, id: &StepId) -> Option<Given<'_>> {
         let step = self.steps.get(id)?;
         let output = step.output.as_ref().map(Given::Output);
@@ -406,7 +403,7 @@ impl Execution {
             && self.plan.as_ref().map(|plan| plan.id) == Some(event.plan_id);
         ensure(permitted, Rule::StartUnpermitted, || {
             format!(
-                "run {} began on {verdict:?} at {:?}",
+                "run {} started with the verdict {verdict:?} in stage {:?}",
                 event.run_id, self.stage
             )
         })?;
@@ -417,13 +414,13 @@ impl Execution {
         let in_mode = asked == Some(mode) && mode >= self.mode && mode != Mode::Observe;
         ensure(in_mode, Rule::StartUnpermitted, || {
             format!(
-                "run {} began in mode {mode:?}, and asked for is {asked:?}",
+                "run {} started in mode {mode:?}, expected {asked:?}",
                 event.run_id
             )
         })?;
         self.runs += 1;
         ensure(event.run_id == self.run(), Rule::OtherRun, || {
-            format!("run {} began, and {} is next", event.run_id, self.run())
+            format!("run {} started, expected {}", event.run_id, self.run())
         })?;
         self.run_mode = mode;
         self.stage = Stage::Running;
@@ -432,7 +429,7 @@ impl Execution {
 
     fn pause(&mut self, paused: bool) -> Check {
         ensure(self.paused != paused, Rule::OutOfTurn, || {
-            format!("it was paused before: {paused}")
+            format!("the paused state was already {paused}")
         })?;
         self.paused = paused;
         let of_run = self.pauses.entry(self.runs).or_default();
@@ -450,11 +447,11 @@ impl Execution {
     }
 }
 
-/// The run that an event names, if the event belongs to a run under way.
+/// Returns the run that an event refers to, if the event belongs to an active run.
 fn run_of(event: &Event) -> Option<RunId> {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "the events that begin a run, end it or come before it are looked at where they are taken"
+        reason = "events that start, finish or precede a run are checked by their own handlers"
     )]
     match event {
         Event::ExecutionHeld(event) => Some(event.run_id),

@@ -1,4 +1,4 @@
-//! The holds at each position of the catalogue, and the steps that wait for them.
+//! The holds at each catalog position, and the steps that wait for them.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ pub(super) struct Holds {
 struct Placed {
     workspace: WorkspaceId,
     scope: HoldScope,
-    /// The positions at which the hold was placed, and lifted.
+    /// The positions at which the hold was placed and lifted.
     from: u64,
     until: Option<u64>,
 }
@@ -36,7 +36,7 @@ struct Placed {
 impl Holds {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "only holds, and who published what, count here"
+        reason = "only holds and the publishers of skills matter here"
     )]
     pub fn take(&mut self, sequence: u64, recorded: &Recorded) {
         let workspace = recorded.subject.aggregate.workspace();
@@ -62,7 +62,7 @@ impl Holds {
         }
     }
 
-    /// Returns whether a hold was placed or lifted, as a caller was told.
+    /// Returns whether a hold was placed or lifted as confirmed to a caller.
     pub fn has_stored(&self, answered: &Promise) -> bool {
         let mut placed = self.placed.iter();
         match answered {
@@ -92,7 +92,7 @@ impl Holds {
         }
     }
 
-    /// The scopes of the holds that covered a step at a position.
+    /// Returns the scopes of the holds that covered a step at a position.
     fn on(
         &self,
         workspace: &WorkspaceId,
@@ -126,11 +126,11 @@ impl Execution {
         holds.on(workspace, &self.requester, &step.uses, sequence)
     }
 
-    /// Checks that no hold covers a step that goes on. What is under way may be taken over.
+    /// Checks that no hold covers a step that advances. A running attempt may still be taken over.
     pub(super) fn is_free(&mut self, recorded: &Recorded, books: &Books) -> Check {
         #[expect(
             clippy::wildcard_enum_match_arm,
-            reason = "no other event lets a step go on"
+            reason = "no other event advances a step"
         )]
         let (id, sequence) = match &recorded.event {
             Event::StepProposed(event) => (&event.step_id, event.catalogue),
@@ -145,7 +145,9 @@ impl Execution {
         let holds = holds.unwrap_or_default();
         ensure(holds.is_empty(), Rule::WhileHeld, || {
             let (name, scope) = (recorded.event.name(), holds.first());
-            format!("`{name}` on step `{id}` is decided at position {sequence}, under {scope:?}")
+            format!(
+                "`{name}` on step `{id}` was decided at position {sequence}, under the hold {scope:?}"
+            )
         })?;
         self.step(id)?.is_held = false;
         Ok(())

@@ -1,12 +1,12 @@
-//! The steps for the items of a list. Other rules see to it that each step has one effect.
+//! Checks for the steps that a list expands to. Other rules ensure that each step has one effect.
 
 use contracts::plan::PlanStep;
 use serde_json::Value;
 
 use super::rule::{Check, Rule, ensure};
 
-/// Checks that each item of each list in the draft has exactly one step, in the order of the list. In these
-/// worlds every item is a text that appears in the inputs of its step.
+/// Checks that each item of each list in the draft has exactly one step, in list order. In the simulation, every
+/// item is a string that appears in the inputs of its step.
 pub(super) fn check(draft: &Value, planned: &[PlanStep]) -> Check {
     let steps = draft
         .get("steps")
