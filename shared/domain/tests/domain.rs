@@ -1,4 +1,4 @@
-//! Tests of the core: the decisions that it makes, and those that it never makes.
+//! Tests for the domain core: the decisions that it must make, and those that it must never make.
 
 #![allow(
     clippy::unwrap_used,
@@ -10,7 +10,7 @@
 #![allow(
     clippy::wildcard_enum_match_arm,
     clippy::too_many_lines,
-    reason = "a test names the one event it looks for, and a table of all of them is long"
+    reason = "tests match only the event that they check, and tables of all events are long"
 )]
 
 mod domain {

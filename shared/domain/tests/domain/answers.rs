@@ -1,6 +1,6 @@
-//! The answer to every command in every state, written down for callers.
+//! Generates and checks the reference of the response to every command in every state.
 //!
-//! * [`asks`]: the commands, in every variant that has answers of its own
+//! * [`asks`]: the commands, in every variant that has distinct responses
 //! * [`rows`]: the states
 //! * [`page`]: `schemas/answers.md` and `schemas/answers.json`
 
@@ -24,7 +24,7 @@ use asks::{Answer, Ask, asks};
 use page::Section;
 use rows::rows;
 
-/// Returns the states in the order of their stages.
+/// Returns the states, sorted by stage.
 fn sorted() -> Vec<(&'static str, World)> {
     let mut rows = rows();
     rows.sort_by_key(|(_, world)| match &world.state {
@@ -61,7 +61,7 @@ fn sections() -> Vec<Section> {
 }
 
 #[test]
-fn the_table_is_as_committed() {
+fn generated_tables_match_the_committed_files() {
     let sections = sections();
     let states: Vec<_> = sorted()
         .iter()
@@ -71,7 +71,7 @@ fn the_table_is_as_committed() {
     expect_file!["../../../../schemas/answers.json"].assert_eq(&page::json(&sections));
 }
 
-/// Asks, stores what follows, and asks again.
+/// Sends a command, stores the resulting events, and sends it again.
 #[track_caller]
 fn check(name: &str, world: &World, ask: &Ask) {
     let operation = ask.operation.entry();
@@ -89,13 +89,16 @@ fn check(name: &str, world: &World, ask: &Ask) {
             let again = (ask.of)(&world);
             assert!(
                 matches!(again, Answer::Same | Answer::Waits(_) | Answer::Refused(_)),
-                "{what}, again: {again:?}"
+                "{what}, repeated: {again:?}"
             );
         }
         Answer::Refused(rejection) => {
             let code = page::code(rejection.code());
             let is_declared = operation.all_errors().any(|declared| declared == code);
-            assert!(is_declared, "{what}: {code} is not among its errors");
+            assert!(
+                is_declared,
+                "{what}: {code} is not a declared error of the operation"
+            );
         }
         Answer::Same | Answer::Waits(_) | Answer::NoSuchThing => {}
     }
@@ -118,9 +121,9 @@ proptest! {
         ..Config::default()
     })]
 
-    /// The same must hold wherever a life leads, and not only in the states of the table.
+    /// Idempotency must hold in every reachable state, not only in the states of the table.
     #[test]
-    fn whatever_is_sent_twice_is_appended_once_in_any_life(
+    fn repeated_commands_append_only_once_in_random_histories(
         beginning in life::beginning(),
         happenings in life::happenings(),
     ) {
@@ -129,16 +132,16 @@ proptest! {
         for happening in &happenings {
             world = life::happen(world, happening);
             for ask in &asks {
-                check("a life", &world, ask);
+                check("a random history", &world, ask);
             }
         }
     }
 }
 
-/// Every code that the registry lists for a command must appear in some state.
+/// Every error code that the registry lists for a command must appear in at least one state.
 #[test]
-fn every_code_of_a_command_is_in_the_table() {
-    // Some codes are decided before the state is looked at, or while the answer is awaited.
+fn every_error_code_of_a_command_is_in_the_table() {
+    // These codes are returned before the state is read, or while waiting for the result.
     let elsewhere = [
         Code::ActorMismatch,
         Code::InvalidIdempotencyKey,
@@ -165,10 +168,10 @@ fn every_code_of_a_command_is_in_the_table() {
     assert_eq!(missing, []);
 }
 
-/// A new command for executions must be added to the table. Commands for many of them answer for each as the
-/// command for one.
+/// A new execution command must be added to the table. Bulk commands are exempt: they respond for each execution as
+/// the single command does.
 #[test]
-fn every_command_to_an_execution_is_in_the_table() {
+fn every_execution_command_is_in_the_table() {
     use contracts::{registry::Kind, subject::AggregateKind};
     let asked: BTreeSet<OperationName> = asks().iter().map(|ask| ask.operation).collect();
     for operation in OperationName::ALL {
@@ -191,7 +194,7 @@ fn every_command_to_an_execution_is_in_the_table() {
 fn every_kind_of_state_has_a_row() {
     let rows = rows();
     let names: BTreeSet<_> = rows.iter().map(|(name, _)| *name).collect();
-    assert_eq!(names.len(), rows.len(), "two rows of one name");
+    assert_eq!(names.len(), rows.len(), "duplicate row names");
     let met: BTreeSet<&str> = rows
         .iter()
         .flat_map(|(_, world)| match &world.state {

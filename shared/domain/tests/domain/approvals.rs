@@ -1,4 +1,4 @@
-//! Votes: which are accepted, which count, and what they lead to.
+//! Tests for votes: which are accepted, which count toward the quorum, and their effects.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ fn blocked() -> World {
 }
 
 #[test]
-fn a_step_that_needs_a_human_waits_for_one() {
+fn a_step_that_requires_approval_waits_for_it() {
     blocked()
         .again()
         .then_nothing()
@@ -38,7 +38,7 @@ fn a_step_that_needs_a_human_waits_for_one() {
 }
 
 #[test]
-fn an_approval_just_before_the_expiry_counts_for_an_executor_that_wakes_after_it() {
+fn an_approval_just_before_expiry_counts_even_if_the_executor_wakes_later() {
     blocked()
         .at(HOUR - 1)
         .when_approved("a", "ann")
@@ -51,7 +51,7 @@ fn an_approval_just_before_the_expiry_counts_for_an_executor_that_wakes_after_it
 }
 
 #[test]
-fn an_approval_after_the_expiry_is_refused_though_no_executor_woke() {
+fn an_approval_after_expiry_is_rejected_before_the_executor_wakes() {
     blocked()
         .at(HOUR)
         .when_approved("a", "ann")
@@ -65,8 +65,8 @@ fn an_approval_after_the_expiry_is_refused_though_no_executor_woke() {
 }
 
 #[test]
-fn an_approval_that_was_recorded_after_the_expiry_does_not_count() {
-    // Another intake's clock was behind when it decided.
+fn an_approval_recorded_after_expiry_does_not_count() {
+    // The intake instance that accepted the vote had a slow clock.
     let mut world = blocked();
     let events = world.decide(&Input::Approve(ballot("a", "ann"))).unwrap();
     world = world.at(HOUR);
@@ -80,7 +80,7 @@ fn an_approval_that_was_recorded_after_the_expiry_does_not_count() {
 }
 
 #[test]
-fn a_vote_is_refused_where_the_log_is_past_the_expiry_and_the_clock_is_not() {
+fn a_vote_is_rejected_if_the_log_is_past_the_expiry_but_the_clock_is_not() {
     let mut world = paused(blocked().at(HOUR));
     world.now = HOUR - SECOND;
     world
@@ -89,7 +89,7 @@ fn a_vote_is_refused_where_the_log_is_past_the_expiry_and_the_clock_is_not() {
 }
 
 #[test]
-fn the_same_person_twice_is_one_vote() {
+fn two_approvals_from_the_same_approver_count_once() {
     given(&[step("a")])
         .says("a", assist().quorum(2))
         .driven()
@@ -103,7 +103,7 @@ fn the_same_person_twice_is_one_vote() {
 }
 
 #[test]
-fn two_people_are_a_quorum_of_two() {
+fn two_approvers_meet_a_quorum_of_two() {
     given(&[step("a")])
         .says("a", assist().quorum(2))
         .driven()
@@ -120,7 +120,7 @@ fn two_people_are_a_quorum_of_two() {
 }
 
 #[test]
-fn a_quorum_that_is_not_reached_in_time_is_no() {
+fn the_run_fails_if_the_quorum_is_not_reached_in_time() {
     given(&[step("a")])
         .says("a", assist().quorum(2))
         .driven()
@@ -148,7 +148,7 @@ fn one_rejection_ends_the_run() {
 }
 
 #[test]
-fn who_approved_may_still_reject_before_the_quorum() {
+fn an_approver_can_still_reject_before_the_quorum_is_reached() {
     given(&[step("a")])
         .says("a", assist().quorum(2))
         .driven()
@@ -159,7 +159,7 @@ fn who_approved_may_still_reject_before_the_quorum() {
 }
 
 #[test]
-fn who_approved_cannot_reject_what_stops_or_has_expired() {
+fn an_approver_cannot_reject_a_stopping_or_expired_step() {
     let voted = given(&[step("a"), step("b")])
         .says("a", assist().quorum(2))
         .driven()
@@ -176,7 +176,7 @@ fn who_approved_cannot_reject_what_stops_or_has_expired() {
 }
 
 #[test]
-fn a_rejection_lets_running_siblings_end_and_starts_nothing_new() {
+fn a_rejection_lets_running_steps_finish_and_starts_no_new_ones() {
     given(&[
         step("a"),
         step("b"),
@@ -203,7 +203,7 @@ fn a_rejection_lets_running_siblings_end_and_starts_nothing_new() {
 }
 
 #[test]
-fn several_steps_are_blocked_at_once_and_go_on_one_by_one() {
+fn several_steps_can_be_blocked_at_once_and_resume_independently() {
     given(&[step("a"), step("b"), step("c")])
         .says("a", assist())
         .says("b", assist())
@@ -247,14 +247,14 @@ fn an_agent_cannot_vote() {
 }
 
 #[test]
-fn who_holds_no_grant_cannot_vote() {
+fn a_user_without_the_grant_cannot_vote() {
     blocked()
         .when_approved("a", "eve")
         .then_refused("NOT_ELIGIBLE");
 }
 
 #[test]
-fn who_is_named_may_vote_and_nobody_else() {
+fn only_the_listed_approvers_can_vote() {
     given(&[step("a")])
         .says("a", assist().by("eve"))
         .driven()
@@ -267,7 +267,7 @@ fn who_is_named_may_vote_and_nobody_else() {
 }
 
 #[test]
-fn votes_that_may_not_be_cast_do_not_count_where_they_are_recorded() {
+fn ineligible_votes_do_not_count_even_if_recorded() {
     for voter in ["sam", "bot", "eve"] {
         let mut world = blocked();
         let taken = world.decide(&Input::Approve(ballot("a", "ann"))).unwrap();
@@ -281,7 +281,7 @@ fn votes_that_may_not_be_cast_do_not_count_where_they_are_recorded() {
 }
 
 #[test]
-fn a_vote_names_a_step_of_the_plan_that_is_blocked() {
+fn a_vote_must_refer_to_a_blocked_step_of_the_plan() {
     given(&[step("a"), step("b")])
         .says("a", assist())
         .driven()
@@ -292,7 +292,7 @@ fn a_vote_names_a_step_of_the_plan_that_is_blocked() {
 }
 
 #[test]
-fn a_vote_before_the_run_finds_nothing_to_vote_on() {
+fn a_vote_before_the_run_starts_is_rejected() {
     given(&[step("a")])
         .says("a", assist())
         .judged()
@@ -301,7 +301,7 @@ fn a_vote_before_the_run_finds_nothing_to_vote_on() {
 }
 
 #[test]
-fn a_vote_on_another_block_than_the_open_one_is_refused() {
+fn a_vote_for_a_block_that_is_not_open_is_rejected() {
     blocked()
         .when(Input::Approve(Ballot {
             block: Some(BlockId::of(Uuid::nil())),
@@ -311,7 +311,7 @@ fn a_vote_on_another_block_than_the_open_one_is_refused() {
 }
 
 #[test]
-fn a_vote_on_what_has_changed_since_is_refused() {
+fn a_vote_with_a_stale_plan_hash_or_inputs_digest_is_rejected() {
     let seen = Digest::of(b"another plan");
     blocked()
         .when(Input::Approve(Ballot {
@@ -327,7 +327,7 @@ fn a_vote_on_what_has_changed_since_is_refused() {
 }
 
 #[test]
-fn of_high_risk_a_vote_names_the_plan_it_saw() {
+fn a_high_risk_vote_requires_the_plan_hash() {
     let world = given(&[step("a")])
         .says("a", assist().high())
         .driven()
@@ -345,7 +345,7 @@ fn of_high_risk_a_vote_names_the_plan_it_saw() {
 }
 
 #[test]
-fn a_vote_on_high_risk_that_names_no_plan_does_not_count() {
+fn a_high_risk_vote_without_the_plan_hash_does_not_count() {
     let mut world = given(&[step("a")]).says("a", assist().high()).driven();
     let hash = world.known().compiled().unwrap().deterministic_hash;
     let informed = Input::Approve(Ballot {
@@ -362,7 +362,7 @@ fn a_vote_on_high_risk_that_names_no_plan_does_not_count() {
 }
 
 #[test]
-fn high_risk_never_runs_without_a_human_whatever_the_verdict() {
+fn high_risk_steps_require_approval_regardless_of_the_verdict() {
     let mut ruling = super::kit::autonomous();
     ruling.tier = contracts::plan::RiskTier::High;
     given(&[step("a")])
@@ -374,7 +374,7 @@ fn high_risk_never_runs_without_a_human_whatever_the_verdict() {
 }
 
 #[test]
-fn in_mode_assist_a_human_approves_every_step() {
+fn assist_mode_requires_approval_for_every_step() {
     let mut submission = submission(Some(draft(&[step("a"), step("b")])));
     submission.mode = Mode::Assist;
     submitted(submission)
@@ -393,7 +393,7 @@ fn in_mode_assist_a_human_approves_every_step() {
 }
 
 #[test]
-fn one_approval_serves_every_attempt_of_the_step() {
+fn one_approval_covers_every_attempt_of_the_step() {
     given(&[tried("a", 2)])
         .says("a", assist())
         .driven()
@@ -417,12 +417,12 @@ fn an_approval_that_expires_while_the_run_is_paused_ends_it() {
 }
 
 #[test]
-fn a_lent_name_makes_nobody_another_person() {
-    // The requester votes under the name of another person.
+fn voting_on_behalf_of_another_user_does_not_bypass_identity_checks() {
+    // The requester votes under another user's name.
     blocked()
         .when_approved("a", "ann/sam")
         .then_refused("REQUESTER_CANNOT_APPROVE");
-    // One person fills a quorum of two under two names.
+    // One user tries to meet a quorum of two by voting under two names.
     given(&[step("a")])
         .says("a", assist().quorum(2))
         .driven()

@@ -1,4 +1,4 @@
-//! Identical requests, and the requester's reports that decide whether they join an execution.
+//! Tests for identical requests, and for the requester's reports that determine whether they join an execution.
 
 use contracts::{
     event::Service,
@@ -53,7 +53,7 @@ fn a_result_can_be_joined_until_it_is_collected() {
 }
 
 #[test]
-fn the_window_begins_at_the_end() {
+fn the_join_window_starts_when_the_execution_finishes() {
     let window = i64::try_from(JOIN_WINDOW_MS).unwrap();
     assert!(joins(&blocked().at(2 * window)));
     assert!(joins(&completed().at(window - 1)));
@@ -137,7 +137,7 @@ fn a_disconnected_caller_is_shown_until_it_returns_and_changes_no_decision() {
 }
 
 #[test]
-fn only_the_requester_reports() {
+fn only_the_requester_can_report_the_caller_state() {
     let world = completed();
     let rejection = intake::report_caller(world.known(), Collected, &who("ann"), at(0));
     assert_eq!(rejection.unwrap_err().code(), "FORBIDDEN");

@@ -1,4 +1,4 @@
-//! The catalogue, which decisions read beside their aggregate, and the aggregates that it is folded
+//! Tests for the catalog, which deciders read in addition to their aggregate, and the aggregates that it is folded
 //! from.
 
 use contracts::{
@@ -17,7 +17,7 @@ use domain::{
 use super::kit::{Shop, at, policy as hash_of, shop, who, workspace};
 
 #[test]
-fn what_is_built_in_needs_no_installation() {
+fn builtin_skills_need_no_installation() {
     let catalogue = Catalogue::empty();
     for key in ["core.echo", "core.wait"] {
         let skill = catalogue
@@ -29,7 +29,7 @@ fn what_is_built_in_needs_no_installation() {
 }
 
 #[test]
-fn an_activated_policy_is_the_active_one_until_the_next() {
+fn an_activated_policy_stays_active_until_the_next_activation() {
     let mut shop = Shop::empty();
     for name in ["one", "two", "one"] {
         shop.activate(name);
@@ -43,7 +43,7 @@ fn an_activated_policy_is_the_active_one_until_the_next() {
 }
 
 #[test]
-fn a_disabled_version_is_known_and_not_chosen() {
+fn a_disabled_version_stays_in_the_catalog_but_is_not_selected() {
     let mut shop = Shop::empty();
     shop.install("ops", "1.0.0", &shop::ops());
     shop.install("ops", "1.1.0", &shop::ops());
@@ -63,7 +63,7 @@ fn a_disabled_version_is_known_and_not_chosen() {
 }
 
 #[test]
-fn a_pin_of_other_content_is_not_there() {
+fn a_pin_with_a_different_digest_is_not_found() {
     let mut shop = Shop::empty();
     shop.install("ops", "1.0.0", &shop::ops());
     let key = "ops".parse().unwrap();
@@ -78,7 +78,7 @@ fn a_pin_of_other_content_is_not_there() {
 }
 
 #[test]
-fn an_answer_without_its_request_changes_nothing() {
+fn an_activation_result_without_a_request_is_ignored() {
     let mut shop = Shop::empty();
     shop.activate("base");
     let aggregate = AggregateId::policy(workspace());
@@ -100,7 +100,7 @@ fn an_answer_without_its_request_changes_nothing() {
 }
 
 #[test]
-fn an_entry_point_is_one_plain_name() {
+fn an_entry_point_must_be_a_single_plain_name() {
     for text in ["nats:refunds", "nats:a-b_9", "builtin:echo", "builtin:wait"] {
         assert_eq!(text.parse::<EntryPoint>().unwrap().to_string(), text);
     }
@@ -159,7 +159,7 @@ impl Shelf {
             let events = skill::answer(&self.skill, &request, checked(verified), at(0));
             number += events.len();
             self.store(events);
-            // A question that was answered gets no second answer.
+            // A request that already has a result does not get a second one.
             assert!(skill::answer(&self.skill, &request, checked(verified), at(0)).is_empty());
         }
         number
@@ -215,7 +215,7 @@ fn checked(verified: bool) -> Checked {
 }
 
 #[test]
-fn a_skill_is_asked_for_once_and_answered_once() {
+fn a_skill_installation_is_requested_once_and_decided_once() {
     let mut shelf = Shelf::default();
     assert_eq!(shelf.ask(&install("1.0.0", "first")), 1);
     assert_eq!(shelf.ask(&install("1.0.0", "first")), 0);
@@ -225,7 +225,7 @@ fn a_skill_is_asked_for_once_and_answered_once() {
 }
 
 #[test]
-fn a_version_never_changes_its_content() {
+fn the_content_of_a_version_is_immutable() {
     let mut shelf = Shelf::default();
     shelf.ask(&install("1.0.0", "first"));
     shelf.answer(true);
@@ -235,7 +235,7 @@ fn a_version_never_changes_its_content() {
 }
 
 #[test]
-fn what_was_rejected_may_be_asked_for_again() {
+fn a_rejected_installation_can_be_requested_again() {
     let mut shelf = Shelf::default();
     shelf.ask(&install("1.0.0", "first"));
     assert_eq!(shelf.answer(false), 1);
@@ -245,7 +245,7 @@ fn what_was_rejected_may_be_asked_for_again() {
 }
 
 #[test]
-fn a_skill_is_disabled_once_and_installed_again_by_its_own_content() {
+fn a_skill_is_disabled_once_and_can_be_reinstalled_with_the_same_content() {
     let mut shelf = Shelf::default();
     assert_eq!(shelf.disable(None).unwrap_err().code(), "SKILL_NOT_FOUND");
     shelf.ask(&install("1.0.0", "first"));
@@ -262,7 +262,7 @@ fn a_skill_is_disabled_once_and_installed_again_by_its_own_content() {
 }
 
 #[test]
-fn while_a_version_is_asked_for_it_is_not_asked_for_with_other_content() {
+fn a_pending_version_cannot_be_requested_with_different_content() {
     let mut shelf = Shelf::default();
     assert_eq!(shelf.ask(&install("1.0.0", "first")), 1);
     let refused = skill::request_install(&shelf.skill, &install("1.0.0", "second"), at(0));
@@ -272,7 +272,7 @@ fn while_a_version_is_asked_for_it_is_not_asked_for_with_other_content() {
 }
 
 #[test]
-fn requests_for_several_versions_are_all_answered() {
+fn requests_for_several_versions_are_all_decided() {
     let mut shelf = Shelf::default();
     shelf.ask(&install("1.0.0", "first"));
     shelf.ask(&install("1.1.0", "second"));
@@ -281,7 +281,7 @@ fn requests_for_several_versions_are_all_answered() {
 }
 
 #[test]
-fn a_policy_is_asked_for_once_and_answered_once() {
+fn a_policy_activation_is_requested_once_and_decided_once() {
     let aggregate = AggregateId::policy(workspace());
     let mut policy = Policy::default();
     let mut head = None;
@@ -316,8 +316,7 @@ fn a_policy_is_asked_for_once_and_answered_once() {
     assert!(policy.unanswered().is_empty());
     assert_eq!(policy.active, Some(hash_of("base")));
     assert!(ask(&policy).is_empty());
-    // Another bundle is requested and not answered yet, so a request for the first one is recorded
-    // again.
+    // A request for another bundle is pending, so a request for the first bundle is recorded again.
     let other = shop::bundle("other");
     let (events, _) = policy::request_activation(&policy, &other, &who("ann"), at(0)).unwrap();
     for event in events {
@@ -330,7 +329,7 @@ fn a_policy_is_asked_for_once_and_answered_once() {
 }
 
 #[test]
-fn the_same_content_with_another_artifact_or_signature_is_another_question() {
+fn the_same_content_with_a_different_artifact_or_signature_is_a_new_request() {
     let mut shelf = Shelf::default();
     shelf.ask(&install("1.0.0", "first"));
     shelf.answer(true);
@@ -344,7 +343,7 @@ fn the_same_content_with_another_artifact_or_signature_is_another_question() {
 }
 
 #[test]
-fn what_is_disabled_while_it_is_asked_for_is_installed_disabled() {
+fn a_skill_disabled_while_its_request_is_pending_is_installed_disabled() {
     let mut shelf = Shelf::default();
     shelf.ask(&install("1.0.0", "first"));
     shelf.answer(true);

@@ -1,4 +1,4 @@
-//! When schedules run, on days that have 24 hours and on those that have not.
+//! Tests for schedule run times, on ordinary days and across daylight saving time changes.
 
 use contracts::time::Timestamp;
 use domain::schedule::timing::{self, Timing};
@@ -12,7 +12,7 @@ fn instant(text: &str) -> Timestamp {
     text.parse().unwrap()
 }
 
-/// Checks the next times after an instant, as the clock of the zone shows them.
+/// Checks the next run times after a timestamp, in the zone's local time.
 #[track_caller]
 fn check(cron: &str, zone: &str, after: &str, expected: &Expect) {
     let timing = timing(cron, zone);
@@ -22,7 +22,7 @@ fn check(cron: &str, zone: &str, after: &str, expected: &Expect) {
 }
 
 #[test]
-fn a_time_that_the_clock_leaves_out_runs_right_after_the_gap() {
+fn a_time_skipped_by_daylight_saving_runs_right_after_the_gap() {
     check(
         "30 2 * * *",
         "Europe/Berlin",
@@ -52,7 +52,7 @@ fn several_times_in_one_gap_run_once() {
 }
 
 #[test]
-fn a_time_that_the_clock_shows_twice_runs_the_first_time() {
+fn a_time_that_occurs_twice_runs_at_its_first_occurrence() {
     check(
         "*/30 2 * * *",
         "Europe/Berlin",
@@ -67,7 +67,7 @@ fn a_time_that_the_clock_shows_twice_runs_the_first_time() {
 }
 
 #[test]
-fn what_runs_in_every_hour_neither_pauses_nor_hurries() {
+fn an_hourly_schedule_keeps_its_interval_across_clock_changes() {
     check(
         "*/30 * * * *",
         "America/New_York",
@@ -107,7 +107,7 @@ const ZONES: [&str; 10] = [
 ];
 
 #[test]
-fn each_day_has_its_run_once_wherever_it_is() {
+fn a_daily_schedule_runs_once_per_day_in_every_zone() {
     let (from, to) = (
         instant("2026-01-01T12:00:00Z"),
         instant("2027-01-01T12:00:00Z"),
@@ -123,7 +123,7 @@ fn each_day_has_its_run_once_wherever_it_is() {
 }
 
 #[test]
-fn each_quarter_of_an_hour_has_its_run_whatever_the_clock_shows() {
+fn a_quarter_hourly_schedule_runs_every_15_minutes_all_year() {
     let begin = instant("2026-01-01T00:00:00Z");
     for zone in ["Europe/Berlin", "Australia/Lord_Howe"] {
         let timing = timing("*/15 * * * *", zone);
@@ -136,7 +136,7 @@ fn each_quarter_of_an_hour_has_its_run_whatever_the_clock_shows() {
 }
 
 #[test]
-fn every_time_is_told_from_the_instants_around_it() {
+fn run_times_are_distinguished_from_adjacent_milliseconds() {
     for (cron, zone) in [("30 2 * * *", "Europe/Berlin"), ("*/7 * * * *", "UTC")] {
         let timing = timing(cron, zone);
         let begin = instant("2026-03-25T00:00:00Z");
@@ -158,48 +158,52 @@ fn refused(cron: &str, expected: &str) {
 }
 
 #[test]
-fn an_expression_that_says_no_times_is_refused_with_what_to_do() {
+fn invalid_cron_expressions_are_rejected_with_a_fix() {
     refused(
         "",
-        "use five fields: minute, hour, day of the month, month, day of the week. `30 2 * * *` is every day at 02:30",
+        "use five fields: minute, hour, day of the month, month and day of the week; for example, `30 2 * * \
+         *` runs every day at 02:30",
     );
     refused(
         "0 30 2 * * *",
-        "use five fields: minute, hour, day of the month, month, day of the week. `30 2 * * *` is every day at 02:30",
+        "use five fields: minute, hour, day of the month, month and day of the week; for example, `30 2 * * \
+         *` runs every day at 02:30",
     );
     refused(
         "61 2 * * *",
-        "`61` does not say the minute: use 0 to 59, or such as `*`, `*/2`, `1-5` and `1,4`",
+        "`61` is not a valid minute: use 0 to 59, or a pattern such as `*`, `*/2`, `1-5` or `1,4`",
     );
     refused(
         "0 25 * * *",
-        "`25` does not say the hour: use 0 to 23, or such as `*`, `*/2`, `1-5` and `1,4`",
+        "`25` is not a valid hour: use 0 to 23, or a pattern such as `*`, `*/2`, `1-5` or `1,4`",
     );
     refused(
         "0 2 * * MONDAY",
-        "`MONDAY` does not say the day of the week: use SUN to SAT or 0 to 7, or such as `*`, `*/2`, `1-5` and `1,4`",
+        "`MONDAY` is not a valid day of the week: use SUN to SAT or 0 to 7, or a pattern such as `*`, \
+         `*/2`, `1-5` or `1,4`",
     );
     refused(
         "0 2 32 * *",
-        "`32` does not say the day of the month: use 1 to 31 or `L` for the last, or such as `*`, `*/2`, `1-5` and `1,4`",
+        "`32` is not a valid day of the month: use 1 to 31 or `L` for the last day, or a pattern such as \
+         `*`, `*/2`, `1-5` or `1,4`",
     );
     refused(
         "0 2 * FEBR *",
-        "`FEBR` does not say the month: use 1 to 12 or JAN to DEC, or such as `*`, `*/2`, `1-5` and `1,4`",
+        "`FEBR` is not a valid month: use 1 to 12 or JAN to DEC, or a pattern such as `*`, `*/2`, `1-5` or `1,4`",
     );
     refused(
         "@reboot",
-        "`@reboot` is not known: use `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`, or five fields",
+        "unknown cron alias `@reboot`: use `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`, or five fields",
     );
     refused(
         "0 0 30 2 *",
-        "no day fits, so it would never run: look at the day and the month",
+        "the expression matches no date, so the schedule would never run: check the day and the month",
     );
     refused(&"1,".repeat(200), "use at most 200 characters");
 }
 
 #[test]
-fn a_short_name_of_a_rhythm_is_an_expression_too() {
+fn cron_aliases_match_their_expressions() {
     for (short, long) in [("@hourly", "0 * * * *"), ("@daily", "0 0 * * *")] {
         let begin = instant("2026-03-28T00:00:00Z");
         let times = |cron| -> Vec<_> {
@@ -213,7 +217,7 @@ fn a_short_name_of_a_rhythm_is_an_expression_too() {
 }
 
 #[test]
-fn a_time_zone_is_found_in_any_case_and_a_misspelt_one_is_told() {
+fn time_zones_are_case_insensitive_and_misspellings_get_a_suggestion() {
     let name = |given| timing::zone(given).map(|zone| zone.iana_name().unwrap().to_owned());
     assert_eq!(name("europe/berlin").unwrap(), "Europe/Berlin");
     for (given, meant) in [
@@ -225,12 +229,12 @@ fn a_time_zone_is_found_in_any_case_and_a_misspelt_one_is_told() {
         let told = name(given).unwrap_err().to_string();
         assert_eq!(
             told,
-            format!("`{given}` is no time zone: is `{meant}` meant?")
+            format!("unknown time zone `{given}`: did you mean `{meant}`?")
         );
     }
     for given in ["+02:00", "X", "", "Middle-earth/Bree", &"x".repeat(1000)] {
         let told = name(given).unwrap_err().to_string();
-        assert!(told.contains("use the name of a place"), "{told}");
+        assert!(told.contains("use an IANA name"), "{told}");
         assert!(told.len() < 200);
     }
 }

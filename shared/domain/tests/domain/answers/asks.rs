@@ -1,5 +1,4 @@
-//! Every command that a caller may give to an execution, in every variant that has answers of its
-//! own.
+//! Every command that a caller can send to an execution, in every variant that has distinct responses.
 
 use contracts::{
     canonical::Digest,
@@ -24,7 +23,7 @@ use super::super::kit::{World, at, ballot, draft, execution_id, step, submission
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
     Appends(Vec<Event>),
-    /// Nothing is appended, because the request is recorded already.
+    /// Nothing is appended, because the request is already recorded.
     Same,
     /// Nothing is appended, because this service is about to record the outcome.
     Waits(Service),
@@ -53,7 +52,7 @@ pub fn asks() -> Vec<Ask> {
             IntentSubmit,
             &[
                 ("the same request", |world| submit(world, |_| ())),
-                ("another request under the same key", |world| {
+                ("a different request with the same key", |world| {
                     submit(world, |submission| submission.text.push_str(" else"))
                 }),
             ],
@@ -63,14 +62,13 @@ pub fn asks() -> Vec<Ask> {
             &[
                 ("without a draft", compile),
                 ("with a draft", |world| offer(world, &draft(&[step("z")]))),
-                (
-                    "with the draft that was taken last",
-                    |world| match last_draft(world) {
+                ("with the last accepted draft", |world| {
+                    match last_draft(world) {
                         Some(draft) => offer(world, draft),
                         None => Answer::NoSuchThing,
-                    },
-                ),
-                ("naming another intent", |world| {
+                    }
+                }),
+                ("with a different intent ID", |world| {
                     let other = IntentId::of(Uuid::nil());
                     let known = intake::of_intent(&world.state, execution_id(), other);
                     answered(known.map(|_| Vec::new()), None)
@@ -80,8 +78,10 @@ pub fn asks() -> Vec<Ask> {
         (
             PlanVerify,
             &[
-                ("its plan", |world| verify(world, plan_of(world))),
-                ("another plan", |world| {
+                ("the execution's plan", |world| {
+                    verify(world, plan_of(world))
+                }),
+                ("a different plan", |world| {
                     verify(world, PlanId::of(Uuid::nil()))
                 }),
             ],
@@ -89,7 +89,7 @@ pub fn asks() -> Vec<Ask> {
         (
             ExecutionStart,
             &[
-                ("in the intent's mode, or naming none", |world| {
+                ("in the intent's mode, or without a mode", |world| {
                     start(world, plan_of(world), Some(mode_of(world)))
                 }),
                 ("in a stricter mode", |world| {
@@ -100,7 +100,7 @@ pub fn asks() -> Vec<Ask> {
                     };
                     start(world, plan_of(world), stricter)
                 }),
-                ("in a looser mode", |world| {
+                ("in a less strict mode", |world| {
                     let looser = match mode_of(world) {
                         Mode::Autonomous => None,
                         Mode::Assist => Some(Mode::Autonomous),
@@ -108,7 +108,7 @@ pub fn asks() -> Vec<Ask> {
                     };
                     start(world, plan_of(world), looser)
                 }),
-                ("another plan", |world| {
+                ("a different plan", |world| {
                     start(world, PlanId::of(Uuid::nil()), Some(mode_of(world)))
                 }),
             ],
@@ -116,10 +116,10 @@ pub fn asks() -> Vec<Ask> {
         (
             ExecutionApprove,
             &[
-                ("by someone who may vote", |world| {
+                ("by an eligible approver", |world| {
                     approve(world, &ballot("a", "bob"))
                 }),
-                ("naming the plan's hash", |world| {
+                ("with the plan's hash", |world| {
                     let plan_hash = compiled_hash(world);
                     plan_hash.map_or(Answer::NoSuchThing, |_| {
                         let ballot = ballot("a", "bob");
@@ -132,25 +132,25 @@ pub fn asks() -> Vec<Ask> {
                         )
                     })
                 }),
-                ("by who approved it before", |world| {
+                ("by an approver who already approved", |world| {
                     earlier(world).map_or(Answer::NoSuchThing, |vote| approve(world, &vote))
                 }),
                 ("by the requester", |world| {
                     approve(world, &ballot("a", "sam"))
                 }),
-                ("by someone who may not", |world| {
+                ("by an ineligible user", |world| {
                     approve(world, &ballot("a", "eve"))
                 }),
-                ("naming another plan's hash", |world| {
+                ("with a different plan hash", |world| {
                     approve(world, &of_another_plan())
                 }),
-                ("naming other inputs", |world| {
+                ("with a different inputs digest", |world| {
                     approve(world, &of_other_inputs())
                 }),
-                ("naming another block", |world| {
+                ("with a different block ID", |world| {
                     approve(world, &of_another_block())
                 }),
-                ("on a step that the plan does not have", |world| {
+                ("for an unknown step", |world| {
                     approve(world, &ballot("z", "bob"))
                 }),
             ],
@@ -158,28 +158,28 @@ pub fn asks() -> Vec<Ask> {
         (
             ExecutionReject,
             &[
-                ("by someone who may vote", |world| {
+                ("by an eligible approver", |world| {
                     reject(world, &ballot("a", "bob"))
                 }),
-                ("by who approved it before", |world| {
+                ("by an approver who already approved", |world| {
                     earlier(world).map_or(Answer::NoSuchThing, |vote| reject(world, &vote))
                 }),
                 ("by the requester", |world| {
                     reject(world, &ballot("a", "sam"))
                 }),
-                ("by someone who may not", |world| {
+                ("by an ineligible user", |world| {
                     reject(world, &ballot("a", "eve"))
                 }),
-                ("naming another plan's hash", |world| {
+                ("with a different plan hash", |world| {
                     reject(world, &of_another_plan())
                 }),
-                ("naming other inputs", |world| {
+                ("with a different inputs digest", |world| {
                     reject(world, &of_other_inputs())
                 }),
-                ("naming another block", |world| {
+                ("with a different block ID", |world| {
                     reject(world, &of_another_block())
                 }),
-                ("on a step that the plan does not have", |world| {
+                ("for an unknown step", |world| {
                     reject(world, &ballot("z", "bob"))
                 }),
             ],
@@ -231,13 +231,13 @@ pub fn asks() -> Vec<Ask> {
                 ("by the requester", |world| {
                     correct(world, &ballot("a", "sam"))
                 }),
-                ("by somebody without the right", |world| {
+                ("by an ineligible user", |world| {
                     correct(world, &ballot("a", "eve"))
                 }),
-                ("of other inputs", |world| {
+                ("with a different inputs digest", |world| {
                     correct(world, &of_other_inputs())
                 }),
-                ("on a step that the plan does not have", |world| {
+                ("for an unknown step", |world| {
                     correct(world, &ballot("z", "bob"))
                 }),
             ],
@@ -248,7 +248,7 @@ pub fn asks() -> Vec<Ask> {
                 ("for the first time", |world| {
                     answered(signal(world, 1), None)
                 }),
-                ("with other data than before", |world| {
+                ("repeated with different data", |world| {
                     let mut world = world.clone();
                     for event in signal(&world, 1).unwrap_or_default() {
                         world.store(event, Service::Intake, None);
@@ -259,7 +259,7 @@ pub fn asks() -> Vec<Ask> {
         ),
         (
             ExecutionComment,
-            &[("by anybody", |world| {
+            &[("by anyone", |world| {
                 let decide = |known| intake::comment(known, "more", &who("ann"), now(world));
                 answered(existing(world).and_then(decide), None)
             })],
@@ -282,7 +282,7 @@ pub fn asks() -> Vec<Ask> {
                 ("as not done", |world| {
                     resolve(world, &said(Resolution::NotDone))
                 }),
-                ("to be done again", |world| {
+                ("as a step to repeat", |world| {
                     resolve(world, &said(Resolution::Retry))
                 }),
                 ("as done, by the requester", |world| {
@@ -290,7 +290,7 @@ pub fn asks() -> Vec<Ask> {
                     let said = said(Resolution::Done);
                     resolve(world, &Said { by, ..said })
                 }),
-                ("as done, after a run before it", |world| {
+                ("as done, for an earlier run", |world| {
                     let said = said(Resolution::Done);
                     match earlier_run(world) {
                         Some(run) => {
@@ -300,12 +300,12 @@ pub fn asks() -> Vec<Ask> {
                         None => Answer::NoSuchThing,
                     }
                 }),
-                ("as done, after a run that there is not", |world| {
+                ("as done, for an unknown run", |world| {
                     let run = Some(no_run());
                     let said = said(Resolution::Done);
                     resolve(world, &Said { run, ..said })
                 }),
-                ("on a step that the plan does not have", |world| {
+                ("for an unknown step", |world| {
                     let step = "z".parse().unwrap();
                     let said = said(Resolution::Done);
                     resolve(world, &Said { step, ..said })
@@ -341,10 +341,10 @@ pub fn asks() -> Vec<Ask> {
                 ("as failed", |world| {
                     report(world, "a", last_token(world), Err(broken()))
                 }),
-                ("with another token", |world| {
+                ("with an unknown token", |world| {
                     report(world, "a", Some(Digest::of(b"another")), Ok(Value::Null))
                 }),
-                ("on a step that the plan does not have", |world| {
+                ("for an unknown step", |world| {
                     report(world, "z", Some(Digest::of(b"another")), Ok(Value::Null))
                 }),
             ],
@@ -358,9 +358,9 @@ pub fn asks() -> Vec<Ask> {
         .collect()
 }
 
-const LAST_RUN: &str = "the current run, or the last one";
-const EARLIER_RUN: &str = "a run before it";
-const NO_RUN: &str = "a run that there is not";
+const LAST_RUN: &str = "the current or last run";
+const EARLIER_RUN: &str = "an earlier run";
+const NO_RUN: &str = "an unknown run";
 
 type OfRun = fn(&Known, RunId, contracts::time::Timestamp) -> Decision;
 
@@ -427,7 +427,7 @@ fn answered(decision: Decision, awaited: Option<Service>) -> Answer {
     }
 }
 
-/// Submits the request that began the execution again, with a change.
+/// Resubmits the request that created the execution, after applying `change`.
 fn submit(world: &World, change: impl FnOnce(&mut Submission)) -> Answer {
     let mut submission = match &world.state {
         Execution::Known(known) => {
@@ -563,7 +563,7 @@ fn signal(world: &World, data: u8) -> Decision {
     intake::signal(known, &name, Some(&data), &who("ann"), now(world))
 }
 
-/// Says something of a step, and goes on as intake does.
+/// Resolves a step and resumes the execution, as the intake service does.
 fn resolve(world: &World, said: &Said) -> Answer {
     let decision = existing(world)
         .and_then(|known| intake::resolve(known, said, &world.shop.catalogue, now(world)));
@@ -582,7 +582,7 @@ fn resolve(world: &World, said: &Said) -> Answer {
     answered(decision, None)
 }
 
-/// Returns `NoSuchThing` if the step was never started, because nobody has a token then.
+/// Returns `NoSuchThing` if the step never started, because no token exists in that case.
 fn report(
     world: &World,
     step: &str,
@@ -621,7 +621,7 @@ fn compiled_hash(world: &World) -> Option<Digest> {
     Some(compiled.deterministic_hash)
 }
 
-/// Another vote of a person who has approved step `a`.
+/// Returns a second ballot from an approver who has already approved step `a`.
 fn earlier(world: &World) -> Option<Ballot> {
     let block = world
         .state

@@ -1,4 +1,4 @@
-//! The table as a page for people, and as JSON for programs.
+//! Renders the response tables as Markdown and as JSON.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::asks::Answer;
 
-/// Answers of one operation: one column for each way to ask, one line for each state.
+/// The responses of one operation: one column per request variant, one row per state.
 pub struct Section {
     pub operation: OperationName,
     pub ways: Vec<&'static str>,
@@ -15,43 +15,55 @@ pub struct Section {
 }
 
 const HEAD: &str = "\
-# What each command is answered, in each state of an execution
+# Command responses by execution state
 
-Each section is one command; each row is one or more states of an execution that answer alike, and
-each column is one way to give the command: in that state it *appends the event that is named*,
-gives the *same answer* again and appends nothing, *waits* for what a service is about to record
-and appends nothing, or is *refused* with an HTTP status and a code. A dash means that nobody can
-ask this here: there is no such mode, no earlier draft, no earlier vote, no plan to name.
+This page lists the response to each command in each state of an execution. Each section covers one
+command. A row lists the states that produce the same responses, and a column is one variant of the
+request.
 
-Where nothing is refused the status is 200 (201 for the submission that made the execution). A
-command whose answer is another service's (`plan.compile`, `plan.verify`, `execution.start`)
-answers with what that service records, also after it appended; if that takes more than ten
-seconds, 504 `OUTCOME_PENDING`. Whatever is sent twice is appended once: after an event was
-appended, the same command finds the same answer, waits, or is refused.
+| Cell | Meaning |
+| --- | --- |
+| An event type in bold | The command appends that event to the log. |
+| same response | The result is already recorded. The command returns it and appends nothing. |
+| waits for a service | The command appends nothing, and waits for that service to record the result. |
+| An HTTP status and an error code | The command is rejected. |
+| – | The request is impossible in this state: there is no such mode, run, earlier draft, earlier vote or plan to refer to. |
 
-`a` is the step that is voted on, `b` comes after it. “Stopping” means that nothing new starts and
-the end is about to be recorded. The requester is who submitted the intent; who may vote is what
-policy said of the step.
+A successful command returns status 200, or 201 for the submission that creates the execution. For
+`plan.compile`, `plan.verify` and `execution.start`, another service records the result. These
+commands wait for that result and return it, even if they append an event themselves. If that takes
+more than ten seconds, they return 504 `OUTCOME_PENDING`.
 
-Not in the table, because they do not look at the state: what is wrong with the request itself or
-with the credential (400, 401, 403 `FORBIDDEN`, `ACTOR_MISMATCH`, `WORKSPACE_MISMATCH`, 413, 415,
-429); 409 `POLICY_NOT_ACTIVE` for a `plan.verify` that names a bundle that is not the active one;
-503 `LOG_UNAVAILABLE`. An execution of another workspace is answered as if there were none. A
-submission without an `Idempotency-Key` is always a new execution.
+Commands are idempotent. After a command has appended an event, repeating it returns the same
+response, waits, or is rejected. It does not append the event again.
 
-This file is written from the deciders and fails the tests where it differs:
-`UPDATE_EXPECT=1 cargo test --test domain`. `answers.json` beside it is the same for programs, with
-every state spelt out.
+In the tables, `a` is the step that is voted on, and step `b` runs after it. “Stopping” means that no
+new work starts and the execution is about to finish. The requester is the principal that submitted
+the intent. The policy verdict for the step determines who is an eligible approver.
 
-## The states
+The tables omit errors that do not depend on the state:
 
-With the status that `execution.get` shows for each.
+- An invalid request or credential: 400, 401, 403 (`FORBIDDEN`, `ACTOR_MISMATCH`,
+  `WORKSPACE_MISMATCH`), 413, 415 and 429.
+- 409 `POLICY_NOT_ACTIVE`, if `plan.verify` specifies a policy bundle that is not the active one.
+- 503 `LOG_UNAVAILABLE`.
 
-| state | status |
+An execution in another workspace is treated as nonexistent. A submission without an
+`Idempotency-Key` always creates a new execution.
+
+This page is generated from the code that handles the commands, and a test fails if it is out of
+date. To regenerate it, run `UPDATE_EXPECT=1 cargo test --test domain`. `answers.json`, in the same
+directory, contains the same data in machine-readable form and lists every state explicitly.
+
+## States
+
+The table shows the status that `execution.get` returns for each state.
+
+| State | Status |
 | --- | --- |
 ";
 
-/// The largest row of each section is not spelt out if it has more states than this.
+/// The largest row of a section is abbreviated if it has more states than this.
 const ALIKE_MAX: usize = 10;
 
 pub fn markdown(states: &[(&str, Option<Status>)], sections: &[Section]) -> String {
@@ -63,7 +75,7 @@ pub fn markdown(states: &[(&str, Option<Status>)], sections: &[Section]) -> Stri
     for section in sections {
         let key = section.operation.entry().key;
         writeln!(page, "\n## `{key}`\n\n{}\n", about(section.operation)).unwrap();
-        writeln!(page, "| state | {} |", section.ways.join(" | ")).unwrap();
+        writeln!(page, "| State | {} |", section.ways.join(" | ")).unwrap();
         writeln!(page, "|{}", " --- |".repeat(section.ways.len() + 1)).unwrap();
         let mut rows = alike(&section.lines);
         let largest = (0..rows.len())
@@ -71,7 +83,7 @@ pub fn markdown(states: &[(&str, Option<Status>)], sections: &[Section]) -> Stri
             .unwrap();
         if rows[largest].0.len() > ALIKE_MAX {
             let (_, answers) = rows.remove(largest);
-            rows.push((vec!["*every other state*"], answers));
+            rows.push((vec!["*all other states*"], answers));
         }
         for (states, answers) in rows {
             let cells: Vec<_> = answers.iter().map(cell).collect();
@@ -84,71 +96,72 @@ pub fn markdown(states: &[(&str, Option<Status>)], sections: &[Section]) -> Stri
 fn about(operation: OperationName) -> &'static str {
     match operation {
         OperationName::IntentSubmit => {
-            "An intent becomes an execution. Under an `Idempotency-Key` the same request finds the \
-             execution that it made, however far that has come."
+            "Creates an execution from an intent. Repeating the request with the same `Idempotency-Key` \
+             returns the existing execution, whatever its state."
         }
         OperationName::PlanCompile => {
-            "Without a draft it asks for the plan. With one it offers a draft, which is legal only \
-             while one is awaited; who offers one a moment before it is asked for waits for that."
+            "Without a draft, returns the plan. With a draft, submits that draft, which is allowed only \
+             while the execution is waiting for one. A draft that arrives just before the planner requests \
+             one waits for that request."
         }
         OperationName::PlanVerify => {
-            "The plan is judged again, under the policy that is active now, as long as it has not \
-             started."
+            "Evaluates the plan again against the active policy. This is allowed only before the execution starts."
         }
         OperationName::ExecutionStart => {
-            "A start by hand. A mode may be stricter than the intent's, never looser; starting twice \
-             is the same run, also after its end."
+            "Starts the execution manually. The mode can be stricter than the intent's mode, but never less \
+             strict. Repeating the request returns the same run, even after it has finished."
         }
         OperationName::ExecutionApprove => {
-            "A vote for a blocked step. A voter who names the plan's hash, the inputs' digest or the \
-             block votes on just that, and of high risk the hash has to be named."
+            "Approves a blocked step. If the vote includes a plan hash, an inputs digest or a block ID, it \
+             is accepted only if they match. A high-risk step requires the plan hash."
         }
         OperationName::ExecutionReject => {
-            "A vote against a blocked step; one ends the run. Who approved may still reject until \
-             enough others have approved."
+            "Rejects a blocked step. A single rejection stops the run. An approver who has approved can \
+             still reject until the quorum is reached."
         }
         OperationName::ExecutionCancel => {
-            "Nothing new starts, and the execution ends as cancelled. What stops or has ended for \
-             another reason is not made a cancelled one."
+            "Cancels the execution: no new work starts, and it finishes as cancelled. An execution that is \
+             stopping or has finished for another reason keeps that reason."
         }
         OperationName::ExecutionPause => {
-            "Nothing new is started in the run; what is under way ends, votes count, and deadlines \
-             are kept."
+            "Pauses the run, so that no new steps start. Running steps finish, votes still count, and \
+             deadlines still apply."
         }
-        OperationName::ExecutionResume => "A paused run goes on.",
+        OperationName::ExecutionResume => "Resumes a paused run.",
         OperationName::ExecutionRetry => {
-            "A failed run goes on from what it had not done, as the next run. What people or policy \
-             have decided is not tried again."
+            "Starts a new run that continues a failed run from its incomplete steps. A failure caused by a \
+             user's or a policy's decision is not retried."
         }
         OperationName::ExecutionCorrect => {
-            "Who may vote on a step gives it other inputs, which are judged and voted on anew."
+            "Changes the inputs of a step. The caller must be eligible to vote on it. The new inputs are \
+             evaluated and voted on again."
         }
         OperationName::ExecutionSignal => {
-            "Something happened outside that a step waits for, or will. The first message under a name \
-             counts."
+            "Delivers an external event that a step is waiting for, or will wait for later. Only the first \
+             signal with a given name counts."
         }
-        OperationName::ExecutionComment => "Somebody says more to whoever decides.",
+        OperationName::ExecutionComment => "Adds a comment for the approvers.",
         OperationName::ExecutionCallerReport => {
             "The requester reports that it has disconnected, or has collected the result."
         }
         OperationName::ExecutionResolve => {
-            "A person says what became of a step that failed or may have been done. Then the execution \
-             goes on as after a retry, and does not call a worker for what was done. What was said \
-             first counts."
+            "Records the actual outcome of a step that failed or has an unknown outcome. The execution then \
+             resumes as it does after a retry, without calling a worker for a step that was resolved as \
+             done. Only the first resolution counts."
         }
         OperationName::ExecutionAbort | OperationName::ExecutionShutdown => {
-            "As a cancellation, by the run."
+            "Cancels the execution, addressed by its run ID."
         }
         OperationName::StepReport => {
-            "What became of a step that is completed later, or that its worker has not answered for \
-             yet. The token of the call says of which attempt; a success counts of any, a failure of \
-             the last one, and the first report counts."
+            "Reports the result of a step that completes asynchronously, or whose worker has not responded \
+             yet. The call's token identifies the attempt. A success is accepted for any attempt, and a \
+             failure only for the latest one. Only the first report counts."
         }
-        other => panic!("{other:?} is no command to an execution"),
+        other => panic!("{other:?} is not an execution command"),
     }
 }
 
-/// Groups states with the same answers, in the order of the first state of each group.
+/// Groups the states that have the same responses, in order of first appearance.
 fn alike<'a>(lines: &'a [(&'static str, Vec<Answer>)]) -> Vec<(Vec<&'static str>, &'a [Answer])> {
     let mut groups: Vec<(Vec<&'static str>, &[Answer], Vec<String>)> = Vec::new();
     for (state, answers) in lines {
@@ -173,7 +186,7 @@ fn cell(answer: &Answer) -> String {
                 .collect();
             names.join(", ")
         }
-        Answer::Same => "same answer".to_owned(),
+        Answer::Same => "same response".to_owned(),
         Answer::Waits(service) => format!("waits for the {}", service.as_str()),
         Answer::Refused(rejection) => {
             let code = code(rejection.code());
@@ -185,10 +198,10 @@ fn cell(answer: &Answer) -> String {
 
 pub fn code(text: &str) -> Code {
     text.parse()
-        .expect("every rejection has a code that can be answered")
+        .expect("every rejection has a known error code")
 }
 
-/// Writes one line for each answer to a way of asking, with the states that give it.
+/// Renders one line per response to each request variant, with the states that produce it.
 pub fn json(sections: &[Section]) -> String {
     let mut ways = Vec::new();
     for section in sections {

@@ -1,4 +1,4 @@
-//! The states in the table: every kind, and those that differ only in their answers.
+//! The states in the table: one of each kind, plus variants that differ only in their responses.
 
 use std::sync::Arc;
 
@@ -53,32 +53,35 @@ fn before_a_run() -> Vec<(&'static str, World)> {
             .then(["draft requested #2"])
     };
     vec![
-        ("awaiting a draft after one that was refused", refused()),
-        ("awaiting a draft, its time is over", awaiting().at(HOUR)),
+        ("awaiting a draft after a rejected draft", refused()),
+        ("awaiting a draft, timed out", awaiting().at(HOUR)),
         (
             "awaiting a draft, stopping",
             awaiting().when(Input::Cancel("sam")),
         ),
-        ("compiled from an offered draft", offered().planned()),
+        ("compiled from a submitted draft", offered().planned()),
         (
             "compiled, stopping",
             given(&[step("a")]).planned().when(Input::Cancel("sam")),
         ),
-        ("verified, by hand, in mode assist", by_hand(Mode::Assist)),
         (
-            "verified, its start requested",
+            "verified, manual start, in assist mode",
+            by_hand(Mode::Assist),
+        ),
+        (
+            "verified, start requested",
             by_hand(Mode::Autonomous)
                 .when(Input::Start(None))
                 .then(["start requested: Autonomous"]),
         ),
         (
-            "verified, its start requested in mode assist",
+            "verified, start requested in assist mode",
             by_hand(Mode::Autonomous)
                 .when(Input::Start(Some(Mode::Assist)))
                 .then(["start requested: Assist"]),
         ),
         (
-            "verified, its start requested, stopping",
+            "verified, start requested, stopping",
             by_hand(Mode::Autonomous)
                 .when(Input::Start(None))
                 .when(Input::Cancel("sam")),
@@ -97,25 +100,25 @@ fn votes() -> Vec<(&'static str, World)> {
     };
     vec![
         (
-            "a is blocked, of high risk",
+            "a is blocked, high risk",
             given(&[step("a")]).says("a", assist().high()).driven(),
         ),
-        ("a is blocked, one of two has approved", of_two()),
+        ("a is blocked, one of two approvals", of_two()),
         (
-            "a is blocked, one of two has approved, stopping",
+            "a is blocked, one of two approvals, stopping",
             of_two().when(Input::Cancel("sam")),
         ),
-        ("a is blocked, its time is over", blocked().at(HOUR)),
+        ("a is blocked, approval expired", blocked().at(HOUR)),
         (
-            "a is blocked, one of two has approved, its time is over",
+            "a is blocked, one of two approvals, approval expired",
             of_two().at(HOUR),
         ),
         (
-            "a is started, reported as completed",
+            "a is running, reported as completed",
             with(given(&[step("a")]).driven(), EventName::StepReported),
         ),
         (
-            "a was approved and is started",
+            "a was approved and is running",
             blocked()
                 .when_approved("a", "ann")
                 .when_woken(1)
@@ -134,9 +137,9 @@ fn votes() -> Vec<(&'static str, World)> {
                 .when_woken(1)
                 .then(["failed: APPROVAL_REJECTED"]),
         ),
-        ("stopping, a-undo waits for votes", undoing()),
+        ("stopping, a-undo is waiting for approval", undoing()),
         (
-            "failed, nobody voted on a in time",
+            "failed, approval of a expired",
             blocked()
                 .at(HOUR)
                 .when_timer(1)
@@ -145,7 +148,7 @@ fn votes() -> Vec<(&'static str, World)> {
     ]
 }
 
-/// A run that failed after `a` was done, and that people let undo it.
+/// A run that failed after `a` completed, and whose compensation requires approval.
 fn undoing() -> World {
     let mut undone = step("a");
     undone["compensate"] = json!({ "uses": "ops/act" });
@@ -159,12 +162,12 @@ fn undoing() -> World {
         .then(["a-undo blocked"])
 }
 
-/// A draft that asks for what a release did not support yet.
+/// A draft that an earlier release rejected because it used an unsupported feature.
 fn refused_by_an_earlier_release() -> World {
     let mut world = given(&[step("a"), step("a")]);
     let mut events = world.decide(&Input::Planner).unwrap();
     let Some(Event::PlanRejected(rejected)) = events.first_mut() else {
-        panic!("a draft with one id for two steps is rejected");
+        panic!("a draft with a duplicate step ID is rejected");
     };
     for finding in &mut Arc::make_mut(rejected).findings {
         "NOT_SUPPORTED_YET".clone_into(&mut finding.code);
@@ -191,25 +194,25 @@ fn ends() -> Vec<(&'static str, World)> {
     };
     vec![
         (
-            "rejected, its draft does not compile",
+            "rejected, draft does not compile",
             given(&[])
                 .when(Input::Planner)
                 .then(["rejected: compile for good"]),
         ),
         (
-            "rejected, its draft asks for what is not supported",
+            "rejected, draft uses unsupported features",
             refused_by_an_earlier_release(),
         ),
         (
-            "rejected, no draft came in time",
+            "rejected, no draft submitted in time",
             awaiting()
                 .at(HOUR)
                 .when(Input::Planner)
                 .then(["rejected: draft_timeout for good"]),
         ),
-        ("completed, only observed", observed()),
+        ("completed in observe mode", observed()),
         (
-            "completed, from an offered draft",
+            "completed, from a submitted draft",
             offered()
                 .driven()
                 .when_succeeded("a")
@@ -217,7 +220,7 @@ fn ends() -> Vec<(&'static str, World)> {
                 .then(["completed"]),
         ),
         (
-            "completed in mode assist, by hand",
+            "completed in assist mode, manual start",
             by_hand(Mode::Autonomous)
                 .when(Input::Start(Some(Mode::Assist)))
                 .when_woken(1)
@@ -243,7 +246,7 @@ fn ends() -> Vec<(&'static str, World)> {
                 .then(["failed: CANCELLED"]),
         ),
         (
-            "failed, a was approved and may have been done",
+            "failed, a was approved and has an unknown outcome",
             given(&[step("a")])
                 .says("a", assist())
                 .driven()
@@ -254,7 +257,7 @@ fn ends() -> Vec<(&'static str, World)> {
                 .then(["failed: STEP_FAILED"]),
         ),
         (
-            "a was said to be done",
+            "a was resolved as done",
             with(
                 with(failed(), EventName::StepResolved),
                 EventName::RetryRequested,
