@@ -1,4 +1,4 @@
-//! Intents that come as `CloudEvents` over HTTP.
+//! Intents submitted as `CloudEvents` over HTTP.
 
 use contracts::{event::Event, problem::Code};
 use serde_json::{Value, json};
@@ -48,7 +48,7 @@ const ATTRIBUTES: [(&str, &str); 4] = [
 ];
 
 #[tokio::test]
-async fn an_event_is_an_execution_in_whichever_mode_and_however_often() {
+async fn event_creates_one_execution_across_content_modes_and_retries() {
     let world = World::new().await;
     let sent = intent(echo());
     let first = send(&world, STRUCTURED, &event("1", &sent)).await;
@@ -86,7 +86,7 @@ async fn an_event_is_an_execution_in_whichever_mode_and_however_often() {
 }
 
 #[tokio::test]
-async fn what_is_percent_encoded_in_a_header_is_what_stands_in_the_object() {
+async fn percent_encoded_headers_match_structured_attributes() {
     let world = World::new().await;
     let mut sent = event("ürsprung 1", &intent(echo()));
     sent["source"] = "/orders/caf\u{e9}".into();
@@ -109,7 +109,7 @@ async fn what_is_percent_encoded_in_a_header_is_what_stands_in_the_object() {
 }
 
 #[tokio::test]
-async fn the_trace_of_the_event_goes_before_that_of_the_request() {
+async fn event_traceparent_takes_precedence_over_the_request_header() {
     let world = World::new().await;
     let own = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
     let other = "00-11111111111111111111111111111111-2222222222222222-01";
@@ -123,7 +123,7 @@ async fn the_trace_of_the_event_goes_before_that_of_the_request() {
 }
 
 #[tokio::test]
-async fn a_batch_is_taken_as_a_whole_or_says_what_was_not() {
+async fn batch_accepts_valid_events_and_reports_the_rejected_ones() {
     let world = World::new().await;
     let ids = ["1", "2", "3"];
     let sent: Vec<Value> = ids.map(|id| event(id, &intent(echo()))).into();
@@ -157,7 +157,7 @@ async fn a_batch_is_taken_as_a_whole_or_says_what_was_not() {
             "INVALID_JSON /5",
         ]
     );
-    // The valid events of the batch were accepted all the same.
+    // The valid events in the batch were still accepted.
     let fourth = send(&world, STRUCTURED, &event("4", &intent(echo()))).await;
     assert_eq!(fourth.status, 200, "{fourth:#?}");
 
@@ -173,7 +173,7 @@ async fn a_batch_is_taken_as_a_whole_or_says_what_was_not() {
 }
 
 #[tokio::test]
-async fn every_fault_of_an_event_is_named() {
+async fn every_error_in_an_event_is_reported() {
     let world = World::new().await;
     let whole = event("1", &intent(echo()));
     let changed = |change: &dyn Fn(&mut Value)| {
@@ -264,7 +264,7 @@ async fn every_fault_of_an_event_is_named() {
 }
 
 #[tokio::test]
-async fn faulty_headers_are_named_too() {
+async fn invalid_binary_mode_headers_are_reported() {
     let world = World::new().await;
     let body = serde_json::to_vec(&intent(echo())).unwrap();
     let json = "application/json";
@@ -282,7 +282,7 @@ async fn faulty_headers_are_named_too() {
 }
 
 #[tokio::test]
-async fn who_may_not_submit_may_not_by_an_event_either() {
+async fn events_are_authorized_like_other_submissions() {
     let world = World::new().await;
     let body = serde_json::to_vec(&event("1", &intent(echo()))).unwrap();
     post(&world, "guest", STRUCTURED, &[], &body)
@@ -310,7 +310,7 @@ async fn who_may_not_submit_may_not_by_an_event_either() {
 }
 
 #[tokio::test]
-async fn what_is_no_event_is_refused() {
+async fn request_that_is_not_an_event_is_rejected() {
     let world = World::new().await;
     for (kind, body, code) in [
         (STRUCTURED, &b""[..], Code::InvalidJson),
@@ -335,7 +335,7 @@ async fn what_is_no_event_is_refused() {
         .is(Code::MethodNotAllowed);
 }
 
-/// A text in base64, by hand: a test needs no library for it.
+/// Encodes `bytes` as base64 without pulling in a dependency.
 fn base64(bytes: &[u8]) -> String {
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut out = String::new();

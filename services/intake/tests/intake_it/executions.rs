@@ -21,7 +21,7 @@ fn cancellation(execution: &str, by: &str) -> Value {
     json!({ "executionId": execution, "cancelledBy": by })
 }
 
-/// Submits an intent that must be started by hand, and returns its ids once the plan is judged.
+/// Submits an intent with manual start, and returns its IDs once the plan has a verdict.
 async fn manual(world: &World, draft: Value, mode: &str) -> Value {
     let mut input = intent(draft);
     input["start"] = json!("manual");
@@ -53,7 +53,7 @@ async fn start_waits_for_the_run() {
 }
 
 #[tokio::test]
-async fn starting_twice_is_the_same_run() {
+async fn starting_twice_returns_the_same_run() {
     let world = World::new().await.equipped().await;
     let mut input = manual(&world, refund(), "autonomous").await;
     let first = world.ask("sam", "execution.start", &input).await;
@@ -69,7 +69,7 @@ async fn starting_twice_is_the_same_run() {
 }
 
 #[tokio::test]
-async fn a_run_that_starts_by_itself_is_found_by_start() {
+async fn start_returns_a_run_that_started_automatically() {
     let world = World::new().await.equipped().await;
     let submitted = world.submit(&intent(refund())).await;
     let ids = json!({
@@ -95,7 +95,7 @@ async fn a_run_that_starts_by_itself_is_found_by_start() {
 }
 
 #[tokio::test]
-async fn a_mode_tightens_and_never_loosens() {
+async fn start_can_tighten_the_mode_but_not_loosen_it() {
     let world = World::new().await.equipped().await;
     let mut input = manual(&world, echo(), "assist").await;
     input["mode"] = json!("autonomous");
@@ -108,15 +108,15 @@ async fn a_mode_tightens_and_never_loosens() {
     assert_eq!(
         answer.ok()["status"],
         "completed",
-        "only observed: {answer:#?}"
+        "a run in observe mode completes immediately: {answer:#?}"
     );
     let again = world.ask("sam", "execution.start", &input).await;
     assert_eq!(again.body, answer.body);
 }
 
-/// A caller that lost the answer asks again, and the run may be over by then.
+/// A caller that lost the response retries, possibly after the run has finished.
 #[tokio::test]
-async fn a_run_that_has_ended_is_still_the_run_that_was_started() {
+async fn repeated_start_returns_the_same_run_after_it_has_finished() {
     let world = World::new().await.equipped().await;
     let mut input = manual(&world, refund(), "autonomous").await;
     let first = world.ask("sam", "execution.start", &input).await;
@@ -141,7 +141,7 @@ async fn a_run_that_has_ended_is_still_the_run_that_was_started() {
 }
 
 #[tokio::test]
-async fn what_ended_before_it_ran_cannot_be_started() {
+async fn execution_cancelled_before_it_ran_cannot_be_started() {
     let world = World::new().await.equipped().await;
     let input = manual(&world, refund(), "autonomous").await;
     let execution = input["executionId"].as_str().unwrap();
@@ -159,7 +159,7 @@ async fn what_ended_before_it_ran_cannot_be_started() {
 }
 
 #[tokio::test]
-async fn a_vote_lets_the_step_go_on() {
+async fn approval_unblocks_the_step() {
     let world = World::new().await.equipped().await;
     let (execution, block) = world.blocked(refund(), "refund").await;
     let mut vote = approval(&execution, "refund", "ada");
@@ -171,7 +171,7 @@ async fn a_vote_lets_the_step_go_on() {
     assert_eq!(answer.ok()["blockId"], block["blockId"]);
     assert_eq!(answer.body["planHash"], block["planHash"]);
     assert_eq!(answer.body["status"], "running");
-    // Voting twice is one vote, and the same answer about it.
+    // Repeating a vote records nothing new and returns the original vote.
     let again = world.ask("ada", "execution.approve", &vote).await;
     assert_eq!(answer.text("approvedAt"), again.text("approvedAt"));
     let names = world.names(&execution).await;
@@ -182,7 +182,7 @@ async fn a_vote_lets_the_step_go_on() {
     assert_eq!(votes, 1, "{names:?}");
 }
 
-/// A vote contains only what its sender saw. Intake never fills in the rest.
+/// A vote contains only what the approver saw. Intake never fills in omitted fields.
 #[tokio::test]
 async fn a_vote_is_stored_as_it_was_sent() {
     let world = World::new().await.equipped().await;
@@ -198,7 +198,7 @@ async fn a_vote_is_stored_as_it_was_sent() {
     assert_eq!(stored.get("planHash"), None, "{stored}");
     assert_eq!(stored.get("inputsDigest"), None);
     assert_eq!(stored["by"]["grants"], json!(["execution.approve"]));
-    // All events share one trace, and each event has a span of its own.
+    // All events share one trace, and each event has its own span.
     let part = |recorded: &Recorded, index: usize| {
         let traceparent = recorded.attributes.traceparent.as_ref().unwrap();
         traceparent.split('-').nth(index).unwrap().to_owned()
@@ -211,7 +211,7 @@ async fn a_vote_is_stored_as_it_was_sent() {
 }
 
 #[tokio::test]
-async fn votes_that_do_not_count() {
+async fn invalid_votes_are_rejected() {
     let world = World::new().await.equipped().await;
     let (execution, block) = world.blocked(refund(), "refund").await;
     let (other, other_block) = world.blocked(deletion(), "delete").await;
@@ -238,8 +238,7 @@ async fn votes_that_do_not_count() {
     for (vote, code) in table {
         world.ask("ada", "execution.approve", &vote).await.is(code);
     }
-    // Rejections are checked like approvals, except for the hash that only an approval of high risk
-    // needs.
+    // Rejections are validated like approvals, except that only a high-risk approval requires the plan hash.
     for (member, value, code) in [
         ("executionId", json!(NOBODY), Code::ExecutionNotFound),
         ("stepId", json!("nothing"), Code::StepNotFound),
@@ -262,14 +261,14 @@ async fn votes_that_do_not_count() {
         .is(Code::ExecutionNotFound);
     let names = world.names(&execution).await;
     assert_eq!(names.last().unwrap(), "execution.step.blocked", "{names:?}");
-    // A valid vote shows that the refused ones spoilt nothing.
+    // A valid vote still succeeds after the invalid ones.
     let mut vote = approval(&execution, "refund", "ada");
     vote["blockId"] = block["blockId"].clone();
     world.ask("ada", "execution.approve", &vote).await.ok();
 }
 
 #[tokio::test]
-async fn a_high_risk_step_is_approved_by_naming_its_plan() {
+async fn high_risk_step_is_approved_with_the_plan_hash() {
     let world = World::new().await.equipped().await;
     let (execution, block) = world.blocked(deletion(), "delete").await;
     let mut vote = approval(&execution, "delete", "ada");
@@ -278,7 +277,7 @@ async fn a_high_risk_step_is_approved_by_naming_its_plan() {
 }
 
 #[tokio::test]
-async fn who_asked_does_not_vote() {
+async fn requester_cannot_vote() {
     let world = World::new().await.equipped().await;
     let mut input = intent(refund());
     input["actorId"] = json!("ada");
@@ -304,10 +303,10 @@ async fn who_asked_does_not_vote() {
 }
 
 #[tokio::test]
-async fn acting_for_someone_lends_a_name_and_no_grant() {
+async fn acting_as_another_principal_confers_no_grants() {
     let world = World::new().await.equipped().await;
     let (execution, _) = world.blocked(refund(), "refund").await;
-    // The first one made the request, and the others may not vote.
+    // The first principal is the requester, and the others are not eligible to vote.
     for (named, code) in [
         ("sam", Code::RequesterCannotApprove),
         ("stranger", Code::NotEligible),
@@ -362,7 +361,7 @@ async fn one_rejection_ends_the_run() {
 }
 
 #[tokio::test]
-async fn cancel_ends_what_waits() {
+async fn cancel_ends_a_blocked_execution() {
     let world = World::new().await.equipped().await;
     let (execution, _) = world.blocked(refund(), "refund").await;
     let mut input = cancellation(&execution, "sam");
@@ -386,7 +385,7 @@ async fn cancel_ends_what_waits() {
 }
 
 #[tokio::test]
-async fn cancels_that_are_refused() {
+async fn cancel_checks_the_actor_and_the_execution() {
     let world = World::new().await.equipped().await;
     let (execution, _) = world.blocked(refund(), "refund").await;
     let other = cancellation(&execution, "ada");
@@ -408,13 +407,13 @@ async fn cancels_that_are_refused() {
     world.ask("proxy", "execution.cancel", &stranger).await.ok();
 }
 
-/// The run may be retried, unlike a cancelled one, so the answer must not say that it is cancelled.
+/// Unlike a cancelled run, this one can be retried, so the response must not report it as cancelled.
 #[tokio::test]
-async fn what_stops_for_another_reason_is_not_said_to_be_cancelled() {
+async fn execution_stopping_for_another_reason_is_not_reported_as_cancelled() {
     let log = memory();
     let world = World::on(&log).await.equipped().await;
     let (execution, _) = world.blocked(refund(), "refund").await;
-    // No executor is there to end the execution that stops.
+    // Remove the executor so that the execution stays in the stopping state.
     drop(world);
     let world = World::alone_on(&log).await;
     let vote = rejection(&execution, "refund", "ada");
@@ -430,9 +429,9 @@ async fn what_stops_for_another_reason_is_not_said_to_be_cancelled() {
     );
 }
 
-/// Acting under another name does not get round the rule that a second person looks at the step.
+/// Acting as another principal does not bypass the rule that a second person must review the step.
 #[tokio::test]
-async fn who_asked_for_it_does_not_vote_under_another_name() {
+async fn requester_cannot_vote_as_another_principal() {
     let world = World::new().await.equipped().await;
     let submitted = world.ask("proxy", "intent.submit", &intent(refund())).await;
     let execution = submitted.text("executionId");
@@ -455,9 +454,9 @@ async fn who_asked_for_it_does_not_vote_under_another_name() {
     world.ask("ada", "execution.approve", &vote).await.ok();
 }
 
-/// One person has one vote, whatever the names. A second vote gets the answer to the first.
+/// One person has one vote, regardless of whom they act as. A second vote returns the first.
 #[tokio::test]
-async fn one_person_under_two_names_is_answered_with_the_one_vote() {
+async fn voting_as_two_principals_counts_as_one_vote() {
     let world = World::new().await.equipped().await;
     let (execution, _) = world.blocked(refund(), "refund").await;
     let vote = approval(&execution, "refund", "ada");
@@ -467,9 +466,9 @@ async fn one_person_under_two_names_is_answered_with_the_one_vote() {
     assert_eq!(again.text("approvedAt"), first.text("approvedAt"));
 }
 
-/// The request that is stored first decides, and the other one is told so.
+/// The request that is stored first wins, and the response to the other reflects that.
 #[tokio::test]
-async fn a_vote_and_a_cancel_at_once_leave_one_history() {
+async fn concurrent_vote_and_cancel_produce_a_consistent_history() {
     let world = World::new().await.equipped().await;
     for _ in 0..10 {
         let (execution, _) = world.blocked(refund(), "refund").await;
@@ -495,7 +494,7 @@ async fn a_vote_and_a_cancel_at_once_leave_one_history() {
 }
 
 #[tokio::test]
-async fn the_whole_way_on_a_real_broker() {
+async fn commands_work_end_to_end_on_a_real_broker() {
     let world = World::on_broker().await.equipped().await;
     let input = manual(&world, refund(), "autonomous").await;
     let verdict = world.ask("sam", "plan.verify", &input).await;

@@ -13,7 +13,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn what_is_not_stored_is_not_answered() {
+async fn failed_append_is_not_acknowledged() {
     let log = memory();
     let world = World::alone_on(&log).await;
     log.fail_appends(1);
@@ -23,9 +23,9 @@ async fn what_is_not_stored_is_not_answered() {
     world.submit(&intent(echo())).await.ok();
 }
 
-/// The append was stored but its answer was lost, so the caller asks again under the same key.
+/// The append succeeded but its acknowledgment was lost, so the caller retries with the same idempotency key.
 #[tokio::test]
-async fn a_lost_answer_is_found_again_under_its_key() {
+async fn retry_after_a_lost_acknowledgment_returns_the_same_execution() {
     let log = memory();
     let world = World::alone_on(&log).await;
     let key = [("idempotency-key", "k")];
@@ -45,10 +45,10 @@ async fn a_lost_answer_is_found_again_under_its_key() {
     );
 }
 
-/// Neither readers nor guards find the execution that a key named before, so it could begin once
-/// more.
+/// Neither reads nor the optimistic concurrency check can see the execution that the key created earlier, so it
+/// could be started twice.
 #[tokio::test]
-async fn what_is_there_and_cannot_be_read_is_not_begun_again() {
+async fn stored_but_unreadable_execution_is_not_started_again() {
     let log = memory();
     let world = World::alone_on(&log).await;
     let key = [("idempotency-key", "k")];
@@ -66,9 +66,9 @@ async fn what_is_there_and_cannot_be_read_is_not_begun_again() {
     );
 }
 
-/// A replica that lags shows an old fold, and nothing is refused or answered on it.
+/// A lagging replica yields a stale fold, which must not be the basis of any response or rejection.
 #[tokio::test]
-async fn nothing_is_refused_on_a_stale_fold() {
+async fn stale_fold_does_not_cause_a_rejection() {
     let log = memory();
     let world = World::on(&log).await.equipped().await;
     let (execution, _) = world.blocked(crate::cases::refund(), "refund").await;
@@ -81,9 +81,9 @@ async fn nothing_is_refused_on_a_stale_fold() {
     world.ask("sam", "execution.cancel", &cancel).await.ok();
 }
 
-/// The skill was installed again elsewhere, but a stale fold shows it as disabled already.
+/// The skill was reinstalled elsewhere, but a stale fold still shows it as disabled.
 #[tokio::test]
-async fn nothing_is_left_undone_on_a_stale_fold() {
+async fn stale_fold_does_not_cause_a_command_to_be_skipped() {
     let log = memory();
     let world = World::on(&log).await.equipped().await;
     let disable = json!({ "skillKey": "acme.orders", "disabledBy": "sam" });
@@ -99,7 +99,7 @@ async fn nothing_is_left_undone_on_a_stale_fold() {
 }
 
 #[tokio::test]
-async fn an_outcome_that_does_not_come_is_pending() {
+async fn outcome_that_does_not_arrive_in_time_is_reported_as_pending() {
     let world = World::alone().await;
     let submitted = world.submit(&intent(echo())).await;
     let ids = json!({
@@ -125,14 +125,14 @@ async fn an_outcome_that_does_not_come_is_pending() {
 }
 
 #[tokio::test]
-async fn a_history_that_does_not_hold_together_takes_nothing_more() {
+async fn corrupt_history_rejects_further_commands() {
     let world = World::alone().await;
     let key = [("idempotency-key", "k")];
     let submitted = world
         .ask_with("sam", "intent.submit", &intent(echo()), &key)
         .await;
     let execution = submitted.text("executionId");
-    // A run that never began cannot be completed.
+    // Completing a run that never started is illegal.
     let id = execution.parse().unwrap();
     let illegal = ExecutionCompleted {
         execution_id: id,
@@ -180,10 +180,10 @@ async fn a_history_that_does_not_hold_together_takes_nothing_more() {
     assert_eq!(world.names(&execution).await.len(), 2);
 }
 
-/// Decisions of newer rules cannot be folded here, so requests about that execution are refused
-/// until an upgrade.
+/// This binary cannot fold decisions made under newer rules, so it rejects requests about that execution until it
+/// is upgraded.
 #[tokio::test]
-async fn what_newer_rules_decided_is_left_to_a_newer_binary() {
+async fn execution_decided_under_newer_rules_requires_an_upgrade() {
     let world = World::alone().await;
     let submitted = world.submit(&intent(echo())).await;
     let execution = submitted.text("executionId");
@@ -213,10 +213,10 @@ async fn what_newer_rules_decided_is_left_to_a_newer_binary() {
     assert_eq!(world.names(&execution).await.len(), 2);
 }
 
-/// The broker dies and comes back. Every intent that was answered is still there, and one without
-/// an answer can be sent again under its key.
+/// The broker is killed and restarted. Every acknowledged intent survives, and an unacknowledged one can be resent
+/// with its idempotency key.
 #[tokio::test]
-async fn the_broker_may_go_and_come_back() {
+async fn intents_survive_a_broker_restart() {
     let mut world = World::on_broker().await;
     let input = json!({ "workspaceId": WORKSPACE, "text": "before" });
     let before = world.submit(&input).await.text("executionId");

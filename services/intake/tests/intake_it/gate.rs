@@ -1,4 +1,4 @@
-//! Intake as a process, and tokens of the identity provider that it is configured with.
+//! Runs intake as a process with identity providers, and builds tokens for them.
 
 use std::{path::PathBuf, process::Command, time::Duration};
 
@@ -19,7 +19,7 @@ use crate::{
 pub const ISSUER: &str = "https://id.example.com/realms/acme";
 pub const AUDIENCE: &str = "control-plane";
 
-/// An identity provider with settings like those for Keycloak.
+/// Returns a Keycloak-style identity provider configuration.
 pub fn provider(name: &str, issuer: &str, keys: &Value) -> Value {
     json!({
         "name": name,
@@ -41,12 +41,12 @@ pub fn provider(name: &str, issuer: &str, keys: &Value) -> Value {
     })
 }
 
-/// The time that is `seconds` from now, in seconds since 1970.
+/// Returns the Unix time `seconds` from now.
 pub fn at(seconds: i64) -> i64 {
     System.now().as_millis() / 1000 + seconds
 }
 
-/// Claims of a valid token, for someone who may submit.
+/// Returns the claims of a valid token for a user who can submit intents.
 pub fn claims() -> Value {
     json!({
         "iss": ISSUER, "aud": AUDIENCE, "sub": "maria", "jti": "t-1",
@@ -68,7 +68,7 @@ pub fn without(member: &str) -> Value {
     claims
 }
 
-/// Intake as a process, with identity providers.
+/// An intake process configured with identity providers.
 pub struct Gate {
     pub world: World,
     pub process: Process,
@@ -100,7 +100,7 @@ impl Gate {
         }
     }
 
-    /// Opens a gate whose provider has its keys in a file.
+    /// Starts intake with one provider whose keys are in a file.
     pub async fn with_keys(keys: &Value) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("keys.json");
@@ -126,8 +126,8 @@ impl Gate {
         caller::post(self.world.address, path, &headers, body.as_bytes()).await
     }
 
-    /// Checks that a token is refused for this reason. The answer, its header for programs and the
-    /// log must say so.
+    /// Asserts that the token is rejected, with `reason` in both the response body and the `WWW-Authenticate`
+    /// header.
     pub async fn refuses(&self, case: &str, token: &str, reason: &str) {
         let answer = self.submit(token).await;
         answer.is(Code::Unauthenticated);
@@ -141,7 +141,7 @@ impl Gate {
         );
     }
 
-    /// Checks that a token is not let in, and is not called faulty either.
+    /// Asserts that the token is reported as unverifiable rather than accepted or invalid.
     pub async fn cannot_verify(&self, case: &str, token: &str) {
         let answer = self.submit(token).await;
         answer.is(Code::TokenUnverifiable);
@@ -150,7 +150,7 @@ impl Gate {
         assert_eq!(answer.header("www-authenticate"), None, "{case}");
     }
 
-    /// Asks until the answer has this status, because files are looked at once a second.
+    /// Retries until the response has this status. Intake checks its files for changes only once per second.
     pub async fn until(&self, token: &str, status: u16) {
         let asking = async {
             while self.submit(token).await.status != status {
@@ -158,20 +158,19 @@ impl Gate {
             }
         };
         let asked = tokio::time::timeout(Duration::from_secs(30), asking).await;
-        assert!(asked.is_ok(), "it never answers {status}");
+        assert!(asked.is_ok(), "timed out waiting for status {status}");
     }
 
-    /// Repeats `attempt` until the log gives this reason. The log reports only a few of many
-    /// refusals.
+    /// Repeats `attempt` until the process log contains `reason`. Only a sample of rejections is logged.
     pub async fn until_said(&self, reason: &str, attempt: impl AsyncFn()) {
-        let said = |line: &String| line.contains("a token is refused: ") && line.contains(reason);
+        let said = |line: &String| line.contains("token rejected: ") && line.contains(reason);
         let trying = async {
             while !self.process.output().iter().any(said) {
                 attempt().await;
             }
         };
         let tried = tokio::time::timeout(Duration::from_secs(30), trying).await;
-        assert!(tried.is_ok(), "the log does not say `{reason}`");
+        assert!(tried.is_ok(), "the log does not contain `{reason}`");
     }
 
     pub async fn actor(&self, token: &str) -> Value {
@@ -189,7 +188,7 @@ pub fn keys() -> [SigningKey; 3] {
     ]
 }
 
-/// Replaces a file at once, so that no reader finds half of it.
+/// Replaces a file atomically, so that no reader sees partial content.
 pub fn replace(path: &std::path::Path, document: &Value) {
     let part = path.with_extension("part");
     std::fs::write(&part, document.to_string()).unwrap();

@@ -27,7 +27,7 @@ async fn submit(world: &World, body: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn what_is_not_one_json_object_is_not_read() {
+async fn body_must_be_a_single_json_object() {
     let world = World::alone().await;
     for body in [
         "",
@@ -47,7 +47,7 @@ async fn what_is_not_one_json_object_is_not_read() {
     ] {
         submit(&world, body).await.is(Code::InvalidJson);
     }
-    // Editors may write this mark, which means nothing.
+    // A byte order mark, which some editors write, is ignored.
     let marked = format!("\u{feff}{}", intent(echo()));
     submit(&world, &marked).await.ok();
     let not_utf8 = b"{\"workspaceId\":\"acme\",\"text\":\"\xff\xfe\"}";
@@ -55,9 +55,9 @@ async fn what_is_not_one_json_object_is_not_read() {
     answer.is(Code::InvalidJson);
 }
 
-/// Readers differ in which of two equal members counts, so intake takes neither.
+/// JSON parsers disagree on which duplicate field wins, so intake accepts neither.
 #[tokio::test]
-async fn a_member_that_stands_twice_is_refused_by_its_place() {
+async fn duplicate_field_is_rejected_with_its_path() {
     let world = World::alone().await;
     for (body, place) in [
         (r#"{"text":"a","workspaceId":"acme","text":"b"}"#, "/text"),
@@ -74,10 +74,10 @@ async fn a_member_that_stands_twice_is_refused_by_its_place() {
     }
 }
 
-/// A number that other readers would change is refused, and a whole number is an integer for every
-/// reader.
+/// A number that other parsers would round is rejected, and whole numbers are stored so that every parser reads an
+/// integer.
 #[tokio::test]
-async fn every_digit_of_a_number_arrives_or_it_is_refused() {
+async fn numbers_are_stored_exactly_or_rejected() {
     let world = World::alone().await;
     let draft = |number: &str| {
         let with = format!(r#"{{"n":[{number}]}}"#);
@@ -119,11 +119,11 @@ async fn depth_is_bounded() {
     submit(&world, &objects).await.is(Code::TooDeep);
 }
 
-/// The body is small in bytes, and large in memory.
+/// Such a body is small on the wire but large in memory.
 #[tokio::test]
 async fn the_number_of_values_is_bounded() {
     let world = World::alone().await;
-    // The body itself, its three members and the list count too.
+    // The body itself, its three fields and the list also count.
     for (values, code) in [(19_995, None), (19_996, Some(Code::BodyTooLarge))] {
         let items = vec!["[]"; values].join(",");
         let body = format!(r#"{{"workspaceId":"acme","text":"hi","metadata":{{"x":[{items}]}}}}"#);
@@ -136,7 +136,7 @@ async fn the_number_of_values_is_bounded() {
 }
 
 #[tokio::test]
-async fn only_json_is_read() {
+async fn only_json_media_types_are_accepted() {
     let world = World::alone().await;
     let body = intent(echo()).to_string();
     for good in [
@@ -186,7 +186,7 @@ async fn only_json_is_read() {
 }
 
 #[tokio::test]
-async fn paths_and_methods_that_are_not_served() {
+async fn unknown_paths_and_methods_are_rejected() {
     let world = World::alone().await;
     for path in [
         "/",
@@ -221,7 +221,7 @@ async fn paths_and_methods_that_are_not_served() {
 }
 
 #[tokio::test]
-async fn every_fault_of_an_input_is_named_at_once() {
+async fn all_validation_errors_are_reported_together() {
     let world = World::alone().await;
     let input = json!({
         "text": 42,
@@ -246,10 +246,10 @@ async fn every_fault_of_an_input_is_named_at_once() {
     );
 }
 
-/// Each case has one fault, and the place where it is.
+/// Each case has one error and lists its expected path.
 #[tokio::test]
-#[expect(clippy::too_many_lines, reason = "a table")]
-async fn faults_are_found_in_every_command() {
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
+async fn input_of_every_command_is_validated() {
     let world = World::alone().await;
     let id = "0198f3b1-0000-7000-8000-000000000000";
     let compile = json!({ "executionId": id, "intentId": id });
@@ -385,9 +385,9 @@ async fn faults_are_found_in_every_command() {
     }
 }
 
-/// Answers may end up in logs, so they repeat only a short, visible part of an input.
+/// Responses may end up in logs, so they echo only a short, printable part of the input.
 #[tokio::test]
-async fn findings_do_not_repeat_long_or_hidden_texts() {
+async fn findings_do_not_echo_long_or_invisible_input() {
     let world = World::alone().await;
     let mut input = intent(echo());
     input["actorId"] = json!(format!("{}\u{202e}\u{0}", "x ".repeat(5000)));
@@ -396,7 +396,7 @@ async fn findings_do_not_repeat_long_or_hidden_texts() {
     assert!(answer.body.to_string().len() < 1000, "{answer:#?}");
 }
 
-/// The answer to a body full of faults is no longer than anyone reads.
+/// The response to a body with many errors stays short enough to read.
 #[tokio::test]
 async fn findings_are_bounded() {
     let world = World::alone().await;
@@ -421,7 +421,7 @@ async fn findings_are_bounded() {
 }
 
 #[tokio::test]
-async fn a_problem_says_which_trace_and_which_execution() {
+async fn problem_includes_the_trace_id_and_the_execution() {
     let world = World::alone().await;
     let id = "0198f3b1-0000-7000-8000-000000000000";
     let trace = [(
@@ -438,9 +438,9 @@ async fn a_problem_says_which_trace_and_which_execution() {
     assert_eq!(answer.header("cache-control"), Some("no-store"));
 }
 
-/// The name of a skill goes through one encoding on its way into a subject.
+/// A skill name is encoded once before it is used in a subject.
 #[tokio::test]
-async fn no_name_reaches_another_subject() {
+async fn names_cannot_address_another_subject() {
     let world = World::alone().await;
     for key in ["acme.*", ">", "acme.orders.>", "a.b.c", "ümlaut", "%2e"] {
         let input = json!({ "skillKey": key, "disabledBy": "sam" });
@@ -459,9 +459,9 @@ async fn no_name_reaches_another_subject() {
     }
 }
 
-/// An array in the place of an object is refused, because other readers would see another document.
+/// An array in place of an object is rejected, because other parsers would see a different document.
 #[tokio::test]
-async fn an_array_is_no_object() {
+async fn array_is_rejected_where_an_object_is_expected() {
     let world = World::alone().await;
     let mut asked = installation(&manifest("1.0.0"));
     asked["manifest"]["compatibility"] = json!([null, null]);

@@ -1,4 +1,4 @@
-//! Intents that wait on the broker, with intake as a process.
+//! Intents queued in the broker's inbox, with intake running as a process.
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
@@ -68,7 +68,7 @@ async fn refused(world: &World) -> Vec<Refusal> {
     found.into_iter().map(|(_, refusal)| refusal).collect()
 }
 
-/// Waits until this many refusals are stored. Each is logged before it is stored.
+/// Waits until `count` rejections are stored. Each is logged before it is stored.
 async fn until_refused(world: &World, count: usize) -> Vec<Refusal> {
     let waiting = async {
         loop {
@@ -83,7 +83,7 @@ async fn until_refused(world: &World, count: usize) -> Vec<Refusal> {
 }
 
 #[tokio::test]
-async fn what_is_published_while_no_intake_runs_is_taken_when_one_does() {
+async fn messages_published_while_intake_is_down_are_consumed_on_startup() {
     let world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let text = |id: &str| event(id, &intent(echo())).to_string();
@@ -95,7 +95,7 @@ async fn what_is_published_while_no_intake_runs_is_taken_when_one_does() {
         ce-type: controlPlane.intent.submit\r\ncontent-type: application/json\r\n";
     let three = with_headers("sam", binary, intent(echo()).to_string().as_bytes());
     send_raw(&world, "sam", &three).await;
-    // The message is sent again, as by a producer that has got no answer.
+    // Resend the message, like a producer that received no acknowledgment.
     send_raw(&world, "sam", &three).await;
     let _process = ready(&world, directory.path());
     for id in ["1", "2", "3"] {
@@ -105,7 +105,7 @@ async fn what_is_published_while_no_intake_runs_is_taken_when_one_does() {
 }
 
 #[tokio::test]
-async fn what_is_refused_is_kept_with_its_reason() {
+async fn rejected_messages_are_stored_with_the_reason() {
     let world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let _process = ready(&world, directory.path());
@@ -159,13 +159,13 @@ async fn what_is_refused_is_kept_with_its_reason() {
     received(&world, "1").await;
 }
 
-/// Headers like these end the connection of a client that reads them, at every delivery.
+/// A client that parses headers like these loses its connection on every delivery.
 #[tokio::test]
-async fn no_header_in_the_inbox_stops_it() {
+async fn malformed_headers_do_not_block_the_inbox() {
     let world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let process = ready(&world, directory.path());
-    let taken = format!("takes intents from the inbox workspace={WORKSPACE}");
+    let taken = format!("consuming intents from the inbox workspace={WORKSPACE}");
     process.line(&taken).await;
     let hostile = hostile_headers();
     for (number, headers) in hostile.iter().enumerate() {
@@ -183,7 +183,7 @@ async fn no_header_in_the_inbox_stops_it() {
         received(&world, &format!("good-{number}")).await;
     }
     assert!(process.is_running());
-    // The last message only has many headers. Intake ignores them and accepts the event.
+    // The last message is valid and merely has many headers. Intake ignores them and accepts the event.
     let readable = hostile.len() - 1;
     received(&world, &format!("bad-{readable}")).await;
     let kept = until_refused(&world, readable).await;
@@ -193,9 +193,9 @@ async fn no_header_in_the_inbox_stops_it() {
     }
 }
 
-/// Neither the file nor the broker announces a new workspace.
+/// Neither the principals file nor the broker notifies intake of a new workspace.
 #[tokio::test]
-async fn a_workspace_that_comes_later_is_taken_from() {
+async fn inbox_of_a_workspace_added_later_is_consumed() {
     let world = World::on_broker().await;
     let broker = world.broker.as_ref().unwrap();
     let directory = tempfile::tempdir().unwrap();
@@ -207,11 +207,11 @@ async fn a_workspace_that_comes_later_is_taken_from() {
     let file = directory.path().join("principals.json");
     std::fs::write(&file, serde_json::to_vec(&known).unwrap()).unwrap();
     let process = spawn(&world, Some(&file), directory.path());
-    let taken = |workspace: &str| format!("takes intents from the inbox workspace={workspace}");
+    let taken = |workspace: &str| format!("consuming intents from the inbox workspace={workspace}");
     process.line(&taken(WORKSPACE)).await;
     std::fs::write(&file, serde_json::to_vec(&whole).unwrap()).unwrap();
     process
-        .line("`controlplane install --principals` makes one")
+        .line("create it with `controlplane install --principals`")
         .await;
     install_with(&options_of(broker, "installer"), whole.workspaces()).await;
     process.line(&taken(ELSEWHERE)).await;
@@ -244,7 +244,7 @@ async fn a_workspace_that_comes_later_is_taken_from() {
 }
 
 #[tokio::test]
-async fn killed_between_storing_and_acknowledging_it_takes_the_message_once() {
+async fn crash_between_append_and_ack_processes_the_message_once() {
     let world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let mark = directory.path().join("reached");

@@ -52,12 +52,12 @@ async fn an_intent_becomes_an_execution() {
     assert_eq!(stored["actor"]["type"], "user");
     assert!(
         received.actor.grants.contains("plan.verify"),
-        "the grants of that moment"
+        "the event records the grants held at submission"
     );
 }
 
 #[tokio::test]
-async fn what_is_left_out_is_automatic_and_autonomous() {
+async fn start_defaults_to_auto_and_mode_to_autonomous() {
     let world = World::alone().await;
     let input = json!({ "workspaceId": WORKSPACE, "text": "hello" });
     let execution = world.submit(&input).await.text("executionId");
@@ -69,9 +69,9 @@ async fn what_is_left_out_is_automatic_and_autonomous() {
     assert_eq!(stored.get("draft"), None);
 }
 
-/// Both spellings of an operation mean the same one.
+/// The short name and the full key refer to the same operation.
 #[tokio::test]
-async fn the_full_key_of_an_operation_is_its_name_too() {
+async fn operation_can_be_called_by_its_full_key() {
     let world = World::alone().await;
     let short = world.submit(&intent(echo())).await;
     let full = world.ask("sam", "intent.submit", &intent(echo())).await;
@@ -88,7 +88,7 @@ async fn the_full_key_of_an_operation_is_its_name_too() {
 }
 
 #[tokio::test]
-async fn the_same_request_under_one_key_is_one_execution() {
+async fn repeated_request_with_the_same_key_returns_the_same_execution() {
     let world = World::alone().await;
     let key = [("idempotency-key", "order 4711/refund")];
     let first = world
@@ -107,9 +107,9 @@ async fn the_same_request_under_one_key_is_one_execution() {
     );
 }
 
-/// Two requests may come so close together that their events would be the same, byte for byte.
+/// Two requests can arrive so close together that their events are byte-identical.
 #[tokio::test]
-async fn of_two_intakes_that_take_one_key_at_once_one_has_begun_it() {
+async fn only_one_of_two_intakes_racing_on_a_key_creates_the_execution() {
     let log = memory();
     let (one, other) = (World::alone_on(&log).await, World::alone_on(&log).await);
     for number in 0..100 {
@@ -127,9 +127,9 @@ async fn of_two_intakes_that_take_one_key_at_once_one_has_begun_it() {
     }
 }
 
-/// The guard of a first version does not see events that have left the live window.
+/// The optimistic concurrency check for a new aggregate does not see events that have left the live window.
 #[tokio::test]
-async fn a_key_whose_execution_is_archived_runs_nothing_again() {
+async fn key_of_an_archived_execution_does_not_start_a_new_one() {
     let log = memory();
     let world = World::alone_on(&log).await;
     let key = [("idempotency-key", "of long ago")];
@@ -151,9 +151,9 @@ async fn a_key_whose_execution_is_archived_runs_nothing_again() {
     conflict.is(Code::IdempotencyConflict);
 }
 
-/// JSON can say the same in many ways, and only the content of a request counts.
+/// The same request can be written as JSON in many ways, and only its content is compared.
 #[tokio::test]
-async fn another_spelling_of_the_same_body_is_the_same_request() {
+async fn equivalent_body_counts_as_the_same_request() {
     let world = World::alone().await;
     let key = [("idempotency-key", "spelt")];
     let plain = json!({ "workspaceId": WORKSPACE, "text": "hello" });
@@ -171,7 +171,7 @@ async fn another_spelling_of_the_same_body_is_the_same_request() {
 }
 
 #[tokio::test]
-async fn another_body_under_the_same_key_is_a_conflict() {
+async fn different_body_with_the_same_key_is_a_conflict() {
     let world = World::alone().await;
     let key = [("idempotency-key", "k")];
     let first = world
@@ -198,7 +198,7 @@ async fn another_body_under_the_same_key_is_a_conflict() {
 }
 
 #[tokio::test]
-async fn a_key_belongs_to_its_sender() {
+async fn idempotency_keys_are_scoped_to_the_sender() {
     let world = World::alone().await;
     let key = [("idempotency-key", "k")];
     let sam = world
@@ -223,7 +223,7 @@ async fn a_key_belongs_to_its_sender() {
 }
 
 #[tokio::test]
-async fn without_a_key_each_request_is_an_execution() {
+async fn each_request_without_a_key_creates_an_execution() {
     let world = World::alone().await;
     let first = world.submit(&intent(echo())).await;
     let second = world.submit(&intent(echo())).await;
@@ -231,7 +231,7 @@ async fn without_a_key_each_request_is_an_execution() {
 }
 
 #[tokio::test]
-async fn many_at_once_under_one_key_are_one() {
+async fn concurrent_requests_with_the_same_key_create_one_execution() {
     let world = World::alone().await;
     let input = intent(echo());
     let key = [("idempotency-key", "raced")];
@@ -281,7 +281,7 @@ async fn a_key_is_one_to_255_printable_characters() {
 }
 
 #[tokio::test]
-async fn a_deadline_lies_ahead() {
+async fn deadline_must_be_in_the_future() {
     let world = World::alone().await;
     let mut input = intent(echo());
     input["deadlineAt"] = json!("2020-01-01T00:00:00Z");
@@ -296,9 +296,9 @@ async fn a_deadline_lies_ahead() {
     }
 }
 
-/// A caller that never got the answer sends the same request again, however late.
+/// A caller that never received the response may retry at any later time.
 #[tokio::test]
-async fn a_deadline_that_has_passed_since_does_not_change_the_answer() {
+async fn retry_after_the_deadline_returns_the_original_response() {
     let world = World::alone().await;
     let mut input = intent(echo());
     let soon = System.now().plus_ms(400);
@@ -312,7 +312,7 @@ async fn a_deadline_that_has_passed_since_does_not_change_the_answer() {
 }
 
 #[tokio::test]
-async fn a_text_has_a_bound() {
+async fn intent_text_length_is_limited() {
     let world = World::alone().await;
     let mut input = intent(echo());
     input["text"] = json!("ä".repeat(32 * 1024));
@@ -326,7 +326,7 @@ async fn a_text_has_a_bound() {
 }
 
 #[tokio::test]
-async fn large_documents_are_taken() {
+async fn large_metadata_is_accepted() {
     let world = World::alone().await;
     let mut input = intent(echo());
     input["metadata"] = json!({ "notes": "x".repeat(900 * 1024) });
@@ -336,7 +336,7 @@ async fn large_documents_are_taken() {
 }
 
 #[tokio::test]
-async fn the_workspace_is_that_of_the_credential() {
+async fn workspace_must_match_the_credential() {
     let world = World::alone().await;
     let mut input = intent(echo());
     input["workspaceId"] = json!("elsewhere");
@@ -351,8 +351,7 @@ async fn trace_of(input: &Value, headers: &[(&str, &str)]) -> String {
     let answer = world.ask_with("sam", "intent.submit", input, headers).await;
     let history = world.history(&answer.text("executionId")).await;
     let trace = history[0].attributes.traceparent.clone().unwrap();
-    // The parts that are derived from the execution are marked, to tell them from those of the
-    // request.
+    // Replace the derived parts with markers to distinguish them from the parts supplied in the request.
     let digest = Digest::of(answer.text("executionId").as_bytes()).to_string();
     trace
         .replace(&digest[..32], "(derived)")
@@ -360,9 +359,9 @@ async fn trace_of(input: &Value, headers: &[(&str, &str)]) -> String {
 }
 
 #[tokio::test]
-async fn the_trace_is_the_callers() {
+async fn execution_continues_the_callers_trace() {
     let mut input = intent(echo());
-    // The event's span is its own, in the caller's trace.
+    // The event has its own span in the caller's trace.
     let expected = format!("00-{TRACE}-(own)-01");
     assert_eq!(trace_of(&input, &[("traceparent", PARENT)]).await, expected);
     input["traceId"] = json!("0af7651916cd43dd8448eb211c80319c");
@@ -370,7 +369,7 @@ async fn the_trace_is_the_callers() {
 }
 
 #[tokio::test]
-async fn a_trace_id_in_the_body_is_taken_where_no_header_is() {
+async fn trace_id_in_the_body_is_used_without_a_valid_header() {
     let mut input = intent(echo());
     input["traceId"] = json!(TRACE);
     let expected = format!("00-{TRACE}-(own)-01");
@@ -382,7 +381,7 @@ async fn a_trace_id_in_the_body_is_taken_where_no_header_is() {
 }
 
 #[tokio::test]
-async fn a_trace_that_nobody_can_read_follows_from_the_execution() {
+async fn trace_id_is_derived_from_the_execution_if_none_is_usable() {
     let mut input = intent(echo());
     for unusable in [json!(null), json!("order-4711"), json!("0".repeat(32))] {
         input["traceId"] = unusable;
