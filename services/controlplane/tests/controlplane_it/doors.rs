@@ -1,5 +1,5 @@
-//! A control plane and its doors: HTTP, NATS and the command. Every answer is checked against the
-//! published schemas.
+//! A control plane and its transports: HTTP, NATS and the CLI. Every response is validated against the published
+//! schemas.
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
@@ -29,17 +29,17 @@ use crate::{
     world::{STOP_WITHIN, World, type_in},
 };
 
-/// The workspace that `up` makes.
+/// The workspace that `up` creates.
 pub const WORKSPACE: &str = "demo";
 
-/// The longest time that a test waits for anything.
+/// The timeout for every wait in these tests.
 pub const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The trace context of every request that these tests send over HTTP and NATS.
 pub const TRACEPARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 pub const TRACE_ID: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 
-/// A way to ask for an operation.
+/// A transport for requesting an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Door {
     Http,
@@ -51,7 +51,7 @@ impl Door {
     pub const ALL: [Self; 3] = [Self::Http, Self::Nats, Self::Command];
 }
 
-/// An answer or a problem. If the command printed it, it has no headers, and a problem has fewer members.
+/// A result or a problem. When it comes from the CLI, it has no headers, and a problem has fewer fields.
 #[derive(Debug, Clone)]
 pub struct Said {
     pub status: u16,
@@ -80,7 +80,7 @@ impl Said {
     #[track_caller]
     pub fn code(&self) -> &str {
         let code = self.body["code"].as_str();
-        code.unwrap_or_else(|| panic!("no refusal: {self:#?}"))
+        code.unwrap_or_else(|| panic!("expected a rejection: {self:#?}"))
     }
 }
 
@@ -100,19 +100,19 @@ pub struct Doors {
     http: reqwest::Client,
 }
 
-/// A principal in addition to those that `up` makes.
+/// A principal in addition to those that `up` creates.
 pub struct Newcomer {
     pub workspace: String,
     pub id: String,
-    /// Options of `user add` that say what the principal may do.
+    /// The `user add` options that set the principal's permissions.
     pub may: &'static [&'static str],
 }
 
 impl Doors {
-    /// Starts a control plane and adds the newcomers. The broker learns of them only when it
-    /// starts, so everything is restarted once.
+    /// Starts a control plane and adds the extra principals. The broker loads its users only at startup, so
+    /// everything is restarted once.
     pub async fn open(options: &[&str], newcomers: &[Newcomer]) -> Self {
-        // Fails if another test has installed the provider, which does no harm.
+        // Fails harmlessly if another test has already installed the provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let mut world = World::up_with(options).await;
         let mut tokens: BTreeMap<(String, String), String> = BTreeMap::new();
@@ -180,13 +180,13 @@ impl Doors {
     pub fn person(&self, workspace: &str, who: &str) -> &Person {
         let key = (workspace.to_owned(), who.to_owned());
         let person = self.people.get(&key);
-        person.unwrap_or_else(|| panic!("nobody is `{who}` of `{workspace}`"))
+        person.unwrap_or_else(|| panic!("no principal `{who}` in workspace `{workspace}`"))
     }
 
-    /// The metrics of all services, one after the other.
+    /// Returns the concatenated metrics of all services.
     pub async fn metrics(&self) -> String {
         let mut all = String::new();
-        // This control plane has no destination for notices, and so no notifier.
+        // This control plane has no notification destinations, so it runs no notifier.
         let running = |service: &Service| *service != Service::Notifier;
         for service in Service::ALL.into_iter().filter(running) {
             let address = self.world.file(&format!("run/{service}.address"));
@@ -197,20 +197,20 @@ impl Doors {
         all
     }
 
-    /// Connects to the broker as the user of this name.
+    /// Connects to the broker as the given user.
     pub async fn guest(&self, user: &str, inbox: &str) -> Guest {
         let file = self.world.path("secrets").join(password_file(user));
         let password = std::fs::read_to_string(file).unwrap();
         Guest::connect(&self.context.nats_url, user, password.trim_end(), inbox).await
     }
 
-    /// Sends a request over HTTP for a principal of the workspace that `up` made.
+    /// Sends a request over HTTP as a principal of the workspace that `up` created.
     pub async fn ask(&self, who: &str, operation: OperationName, input: &Value) -> Said {
         self.through(Door::Http, WORKSPACE, who, operation, input, None)
             .await
     }
 
-    /// Sends a request through a door, with an idempotency key if there is one.
+    /// Sends a request over a transport, with an optional idempotency key.
     pub async fn through(
         &self,
         door: Door,
@@ -241,7 +241,7 @@ impl Doors {
         }
     }
 
-    /// Sends any bytes to an operation over HTTP.
+    /// Sends a raw body to an operation over HTTP.
     pub async fn over_http(
         &self,
         workspace: &str,
@@ -280,7 +280,7 @@ impl Doors {
         sent(request).await
     }
 
-    /// Posts any bytes to a path.
+    /// Posts a raw body to a path.
     pub async fn post(
         &self,
         workspace: &str,
@@ -311,7 +311,7 @@ impl Doors {
         request.send().await.unwrap()
     }
 
-    /// Sends any bytes to an operation over NATS.
+    /// Sends a raw body to an operation over NATS.
     pub async fn over_nats(
         &self,
         workspace: &str,
@@ -323,7 +323,7 @@ impl Doors {
         let person = self.person(workspace, who);
         let subject = caller_subject(&person.workspace, &person.id, operation.short());
         let reply = person.guest.request(&subject, headers, body).await;
-        let reply = reply.unwrap_or_else(|| panic!("nobody answers at `{subject}`"));
+        let reply = reply.unwrap_or_else(|| panic!("no responder on `{subject}`"));
         let headers = reply.headers.iter();
         let headers: BTreeMap<String, String> = headers
             .map(|(name, value)| (name.to_ascii_lowercase(), value.clone()))
@@ -344,7 +344,7 @@ impl Doors {
         said
     }
 
-    /// Runs a command that asks for the operation.
+    /// Runs a CLI command that requests the operation.
     pub async fn typed(
         &self,
         workspace: &str,
@@ -357,7 +357,7 @@ impl Doors {
         all.push(context.to_str().unwrap().to_owned());
         all.extend(["--as".to_owned(), who.to_owned()]);
         all.extend(words.iter().map(|word| (*word).to_owned()));
-        // The worker that answers may run on this thread, so the command must not block it.
+        // The worker that responds may run on this thread, so the CLI must not block it.
         let typing = tokio::task::spawn_blocking(move || {
             let words: Vec<&str> = all.iter().map(String::as_str).collect();
             type_in(&words)
@@ -366,16 +366,16 @@ impl Doors {
         let (text, is_answer) = match answer.code {
             0 => (&answer.out, true),
             1 => (&answer.err, false),
-            code => panic!("{words:?} ended with {code}: {}{}", answer.out, answer.err),
+            code => panic!("{words:?} exited with {code}: {}{}", answer.out, answer.err),
         };
         let parsed: Value = serde_json::from_str(text)
-            .unwrap_or_else(|error| panic!("{words:?} printed no JSON ({error}): {text}"));
+            .unwrap_or_else(|error| panic!("{words:?} printed invalid JSON ({error}): {text}"));
         let body = if is_answer {
             check_answer(operation, &parsed);
             parsed
         } else {
             let problem = parsed["problem"].clone();
-            assert!(problem.is_object(), "{words:?} was not refused: {text}");
+            assert!(problem.is_object(), "{words:?} was not rejected: {text}");
             problem
         };
         let status = if is_answer {
@@ -412,10 +412,12 @@ impl Doors {
             }
         };
         let waited = tokio::time::timeout(PATIENCE, waiting).await;
-        waited.unwrap_or_else(|_| panic!("no `{event}` of {execution}, but {seen:?}"))
+        waited.unwrap_or_else(|_| {
+            panic!("timed out waiting for `{event}` of {execution}; saw {seen:?}")
+        })
     }
 
-    /// The names of the events of an execution, in their order.
+    /// Returns the names of an execution's events, in order.
     pub async fn names(&self, workspace: &str, execution: &str) -> Vec<EventName> {
         let id: ExecutionId = execution.parse().unwrap();
         let aggregate = AggregateId::execution(workspace.parse().unwrap(), id);
@@ -457,7 +459,7 @@ async fn sent(request: reqwest::RequestBuilder) -> Said {
         .collect();
     let text = response.text().await.unwrap();
     let body = serde_json::from_str(&text)
-        .unwrap_or_else(|error| panic!("an answer is no JSON ({error}): {text}"));
+        .unwrap_or_else(|error| panic!("the response is not valid JSON ({error}): {text}"));
     Said {
         status,
         headers,
@@ -479,8 +481,8 @@ fn context_of(world: &World, workspace: &str) -> std::path::PathBuf {
     world.path(&format!("context-of-{workspace}.json"))
 }
 
-/// Reduces an answer to the parts that do not depend on the execution, so that two answers can be compared.
-/// Ids are numbered in the order in which they first occur. Instants and positions become placeholders.
+/// Normalizes a response so that responses for different executions can be compared. IDs are numbered in order of
+/// first occurrence. Timestamps and positions become placeholders.
 pub fn shape(value: &Value) -> Value {
     let mut ids = Vec::new();
     shaped(value, &mut ids)
@@ -505,7 +507,7 @@ fn of_text(text: &str, ids: &mut Vec<String>) -> String {
     if text.parse::<contracts::time::Timestamp>().is_ok() {
         return "<instant>".to_owned();
     }
-    // Ids also occur inside texts, for example in paths.
+    // IDs also occur inside strings, such as paths.
     let mut told = String::new();
     let mut rest = text;
     while !rest.is_empty() {

@@ -1,4 +1,4 @@
-//! Control planes in which every connection is encrypted, and the command as their client.
+//! Control planes that encrypt every connection, with the CLI as their client.
 
 use std::{
     fs,
@@ -20,7 +20,7 @@ use crate::{
     world::{Answer, World, directory, type_in},
 };
 
-/// A certificate authority, its certificates, and the files of a broker that the command configures.
+/// A certificate authority, its certificates, and the files of a broker that the CLI configures.
 struct Place {
     directory: TempDir,
     ca: PathBuf,
@@ -84,7 +84,7 @@ impl Place {
             &self.text("ca.crt"),
         ]);
         assert_eq!(config.code, 0, "{}", config.err);
-        // The test chooses address and port.
+        // The test chooses the address and port.
         let config = config.out.replacen("listen: \"127.0.0.1:4222\"\n", "", 1);
         let server = NatsServer::start(ServerOptions {
             config,
@@ -95,7 +95,7 @@ impl Place {
         (server, url)
     }
 
-    /// The options with which the command reaches the broker.
+    /// Returns the TLS options that the CLI needs to connect to the broker.
     fn nats(&self) -> [String; 6] {
         let shown = |path: &Path| path.to_str().unwrap().to_owned();
         [
@@ -145,7 +145,7 @@ impl Place {
             command.env(format!("CONTROL_PLANE_{setting}"), value);
         }
         let process = Process::spawn(name, command, &self.path(&format!("{name}.log")));
-        process.line("serves operations over NATS").await;
+        process.line("serving operations over NATS").await;
         let line = process.line("running").await;
         let (_, rest) = line.split_once("address=").unwrap();
         let port = rest.split(' ').next().unwrap().rsplit(':').next().unwrap();
@@ -165,13 +165,13 @@ impl Place {
 }
 
 #[tokio::test]
-async fn the_command_asks_services_over_https_and_tls() {
+async fn the_cli_connects_to_services_over_https_and_nats_with_tls() {
     let place = Place::new();
     let (_broker, url) = place.broker().await;
     assert_eq!(
         place.install(&url, &[]).code,
         3,
-        "nobody vouches for the broker"
+        "the broker's certificate is not trusted"
     );
     let installed = place.install(&url, &place.nats());
     assert_eq!(installed.code, 0, "{}", installed.err);
@@ -213,14 +213,14 @@ async fn the_command_asks_services_over_https_and_tls() {
         format!("https://{queries}"),
         url.clone(),
     ] {
-        let good = format!("that of {address} is good until");
+        let good = format!("the certificate of {address} is valid until");
         assert!(examined.out.contains(&good), "{}", examined.out);
     }
 
-    // A server is not trusted unless a known authority vouches for it.
+    // A server is trusted only if a known CA signed its certificate.
     context["caFile"] = json!(null);
     let examined = place.ask(&context, &["doctor"]);
-    let refused = format!("that of https://{intake} is refused");
+    let refused = format!("the certificate of https://{intake} is not trusted");
     assert!(examined.out.contains(&refused), "{}", examined.out);
     let refused = place.ask(&context, &["execution", "list"]);
     assert_eq!(refused.code, 3, "{}", refused.err);
@@ -235,7 +235,7 @@ async fn the_command_asks_services_over_https_and_tls() {
 }
 
 #[tokio::test]
-async fn up_runs_on_a_broker_that_encrypts() {
+async fn up_runs_on_a_broker_with_tls() {
     let place = Place::new();
     let (_broker, url) = place.broker().await;
     let passwords = place.text("passwords");
@@ -251,7 +251,7 @@ async fn up_runs_on_a_broker_that_encrypts() {
 }
 
 #[tokio::test]
-async fn up_serves_other_machines_encrypted_or_not_at_all() {
+async fn up_requires_tls_to_serve_other_hosts() {
     let place = Place::new();
     let (cert, key) = (place.text("services.crt"), place.text("services.key"));
     let (data, ca, other) = (
@@ -274,7 +274,7 @@ async fn up_serves_other_machines_encrypted_or_not_at_all() {
     let refused = type_in(&unfit);
     assert_eq!(refused.code, 2, "{}", refused.err);
     assert!(
-        refused.err.contains("do not fit together"),
+        refused.err.contains("does not match the key"),
         "{}",
         refused.err
     );

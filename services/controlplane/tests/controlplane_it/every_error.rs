@@ -1,5 +1,5 @@
-//! Causes every problem code that a caller can cause, through each door. Each door must answer with
-//! the same code, its status and a complete problem.
+//! Triggers every problem code that a caller can trigger, over each transport. Every transport must return the same
+//! code, its status and a complete problem.
 
 use std::collections::BTreeMap;
 
@@ -20,16 +20,16 @@ use crate::{
     stage::{Blocked, Stage, echo, intent},
 };
 
-/// The executions that most requests are about.
+/// The executions that most requests refer to.
 pub struct Around {
     pub blocked: Blocked,
-    /// An execution of high risk, whose vote must name the plan.
+    /// A high-risk execution, whose vote must include the plan hash.
     pub high: Blocked,
     pub completed: String,
-    /// The ids of an execution that waits for a draft from outside.
+    /// The IDs of an execution that is waiting for an external draft.
     pub awaiting: Value,
     pub report: Value,
-    /// Answers that take a long wait or a stopped process to cause, collected in advance.
+    /// Responses that require a long wait or a suspended process, collected in advance.
     pub slow: BTreeMap<Code, Vec<(Door, Said)>>,
 }
 
@@ -51,7 +51,7 @@ impl Around {
 }
 
 #[tokio::test]
-async fn every_code_that_a_caller_can_cause_is_caused_through_each_door() {
+async fn every_code_that_a_caller_can_trigger_is_returned_over_each_transport() {
     let stage = Stage::set().await;
     stage.is_gone("gone").await;
     let mut around = Around::set(&stage).await;
@@ -109,7 +109,7 @@ async fn every_code_that_a_caller_can_cause_is_caused_through_each_door() {
             Code::ContractsSpecVersionMissing,
             Code::ControlPlaneVersionMissing,
         ],
-        "what no caller causes is few, and each has its reason"
+        "only these codes cannot be triggered by a caller, each for a stated reason"
     );
 }
 
@@ -121,7 +121,7 @@ fn told(code: Code, door: Door, said: &Said) {
     }
 }
 
-/// Checks that a problem agrees with the catalogue, and that none of its other members is missing.
+/// Checks that a problem matches the catalog and that all its other fields are present.
 #[track_caller]
 fn complete(code: Code, said: &Said) {
     let body = &said.body;
@@ -153,7 +153,7 @@ fn complete(code: Code, said: &Said) {
     }
 }
 
-/// Checks that the command printed the same problem.
+/// Checks that the CLI printed the same problem.
 #[track_caller]
 fn as_typed(code: Code, http: &Said, typed: &Said) {
     assert_eq!(typed.code(), code.as_str(), "{typed:#?}");
@@ -164,16 +164,16 @@ fn as_typed(code: Code, http: &Said, typed: &Said) {
     }
 }
 
-/// The body without `position`, which differs for each recorded request.
+/// Returns the body without `position`, which differs for each recorded request.
 fn lasting(said: &Said) -> Value {
     let mut lasting = said.body.clone();
     lasting.as_object_mut().unwrap().remove("position");
     lasting
 }
 
-/// Problems that occur only while the executor is stopped: for a retry that has not begun, a report
-/// that nothing has processed yet, and a vote that comes too late. The problems of
-/// [`what_does_not_come`] are added.
+/// Collects the problems that occur only while the executor is suspended: for a retry that has not started, a
+/// report that has not been processed, and a vote after the deadline. Also includes the problems from
+/// [`what_does_not_come`].
 async fn while_services_stand_still(stage: &Stage) -> BTreeMap<Code, Vec<(Door, Said)>> {
     let failed = stage.failed().await;
     let report = stage.accepted().await;
@@ -197,22 +197,22 @@ async fn while_services_stand_still(stage: &Stage) -> BTreeMap<Code, Vec<(Door, 
 
     caused.extend(what_does_not_come(stage).await);
 
-    // This vote names a wrong plan, so it can never count. It is repeated until the refusal says
-    // that its time is over.
+    // This vote has the wrong plan hash, so it can never count. It is repeated until the rejection reports that
+    // the approval has expired.
     let mut vote = late.approval("approver");
     vote["planHash"] = json!("0".repeat(64));
     let vote = request("approver", OperationName::ExecutionApprove, vote);
     let until = Instant::now() + PATIENCE;
     while vote.through(stage, Door::Http).await.code() == Code::PlanHashMismatch.as_str() {
-        assert!(Instant::now() < until, "the vote stays open");
+        assert!(Instant::now() < until, "the approval never expired");
     }
     caused.insert(Code::ApprovalExpired, vote.through_all(stage).await);
     executor.goes_on();
     caused
 }
 
-/// Requests that wait in vain: for a position that the log has not reached, and for a plan while
-/// the planner is stopped.
+/// Sends requests that time out: one waits for a position that the log has not reached, and one waits for a plan
+/// while the planner is suspended.
 async fn what_does_not_come(stage: &Stage) -> BTreeMap<Code, Vec<(Door, Said)>> {
     let planner = Stopped::the(&stage.doors.world, "planner");
     let ids = stage.submitted(&intent(&echo())).await;
@@ -232,7 +232,7 @@ async fn what_does_not_come(stage: &Stage) -> BTreeMap<Code, Vec<(Door, Said)>> 
     ])
 }
 
-/// Fills all places of a principal, so that every door refuses its next request.
+/// Exhausts a principal's concurrent request limit, so that every transport rejects its next request.
 async fn one_too_many(stage: &Stage) -> Vec<(Door, Said)> {
     let list = request("busy", OperationName::ExecutionList, json!({}));
     let limit = Limits::default().in_flight_of_one_max;
@@ -241,20 +241,23 @@ async fn one_too_many(stage: &Stage) -> Vec<(Door, Said)> {
     for (_, said) in &said {
         let detail = said.body["detail"].as_str().unwrap();
         assert!(
-            detail.contains(&format!("{limit} requests at once, of one principal")),
+            detail.contains(&format!("{limit} concurrent requests per principal")),
             "{said:#?}"
         );
     }
     places.are_free().await;
     let until = Instant::now() + PATIENCE;
     while !list.through(stage, Door::Http).await.is_answer() {
-        assert!(Instant::now() < until, "the places are not given back");
+        assert!(
+            Instant::now() < until,
+            "the request slots were never released"
+        );
     }
     said
 }
 
-/// Submits an intent while the broker is stopped. An intent that is not stored is not confirmed.
-/// Repeated under its key, it is carried out once when the broker goes on.
+/// Submits an intent while the broker is suspended. An intent that is not stored is not acknowledged. When it is
+/// retried with the same key after the broker resumes, it runs exactly once.
 async fn without_a_log(stage: &Stage) -> Vec<(Door, Said)> {
     let submit = Request {
         key: Some("while nobody stores".to_owned()),
@@ -288,6 +291,6 @@ async fn without_a_log(stage: &Stage) -> Vec<(Door, Said)> {
             .filter(|name| **name == EventName::IntentReceived);
         assert_eq!(received.count(), 1, "{names:?}");
     }
-    // A stopped broker delivers no request, so there is no answer over NATS.
+    // A suspended broker delivers no requests, so there is no response over NATS.
     vec![(Door::Http, http), (Door::Command, typed)]
 }

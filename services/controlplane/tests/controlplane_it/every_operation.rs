@@ -1,4 +1,4 @@
-//! Every operation through every door: the same request has the same answer, and the same refusal.
+//! Every operation over every transport: the same request gets the same response or the same rejection.
 
 mod refusals;
 
@@ -19,15 +19,15 @@ use crate::{
     stage::{Blocked, Stage, assisted, bundle, echo, installation, intent, manifest},
 };
 
-/// An id that no object has.
+/// An ID that no object has.
 const NOBODY: &str = "0198f3b1-0000-7000-8000-000000000000";
 
-/// A request, as programs send it and as a person types it.
+/// A request, both as API input and as CLI arguments.
 struct Request {
     who: &'static str,
     input: Value,
     key: Option<&'static str>,
-    /// The words of the dedicated command, if the operation has one.
+    /// The arguments of the dedicated CLI command, if the operation has one.
     words: Option<Vec<String>>,
 }
 
@@ -69,9 +69,9 @@ impl Request {
     }
 }
 
-/// An execution and files that the requests of all doors share.
+/// An execution and files shared by the requests of all transports.
 struct Shown {
-    /// An execution that waits for a vote, so that it does not change.
+    /// An execution that is pending approval, so that it does not change.
     blocked: Blocked,
     files: tempfile::TempDir,
     /// A position that includes everything done so far.
@@ -103,9 +103,9 @@ impl Shown {
     }
 }
 
-/// Prepares a request that succeeds, for one door. If a command can be carried out only once, each
-/// door gets an object of its own. Repeatable commands and queries are the same for all doors.
-#[expect(clippy::too_many_lines, reason = "each operation has its row")]
+/// Prepares a valid request for one transport. If a command can be executed only once, each transport gets its own
+/// object. Repeatable commands and queries are the same for all transports.
+#[expect(clippy::too_many_lines, reason = "the match lists every operation")]
 async fn in_order(stage: &Stage, shown: &Shown, operation: OperationName, door: Door) -> Request {
     let (at_least, execution) = (shown.position.as_str(), shown.blocked.execution.as_str());
     match operation {
@@ -326,12 +326,12 @@ async fn in_order(stage: &Stage, shown: &Shown, operation: OperationName, door: 
             Request::of("admin", rules()).typed(&["notice", "set", &file])
         }
         OperationName::NoticeTest => {
-            // The operator's file names nobody, which is an answer.
+            // The operator's file has no such destination, which is a valid result and not an error.
             Request::of("admin", json!({ "destination": "nobody" }))
         }
         OperationName::NoticeList => Request::of("admin", json!({})).typed(&["notice", "list"]),
         OperationName::HoldPlace => {
-            // Each door places it anew.
+            // Each transport places the hold again.
             let lifted = json!({ "scope": "actor:batch" });
             let _ = stage
                 .doors
@@ -351,7 +351,7 @@ async fn in_order(stage: &Stage, shown: &Shown, operation: OperationName, door: 
         }
         OperationName::HoldList => Request::of("admin", json!({})).typed(&["hold", "list"]),
         OperationName::ScheduleCreate => {
-            // Each door creates it anew.
+            // Each transport creates the schedule again.
             let disable = OperationName::ScheduleDisable;
             let named = json!({ "scheduleId": "every-year" });
             let _ = stage.doors.ask("submitter", disable, &named).await;
@@ -383,14 +383,14 @@ async fn in_order(stage: &Stage, shown: &Shown, operation: OperationName, door: 
         }
         OperationName::ScheduleList => {
             let input = json!({ "includeDisabled": true, "limit": 500 });
-            // Until its list shows what was disabled last, an answer may differ from the next one.
+            // Until the list reflects the last disabled schedule, consecutive responses may differ.
             let is_current = async || {
                 let listed = stage.doors.ask("admin", operation, &input).await;
                 listed.ok()["items"][0]["disabledAt"].is_string()
             };
             let waiting = async { while !is_current().await {} };
             let waited = tokio::time::timeout(Duration::from_secs(30), waiting).await;
-            waited.expect("the list never shows that the schedule is disabled");
+            waited.expect("the list never showed the schedule as disabled");
             Request::of("admin", input).typed(&["schedule", "list", "--disabled"])
         }
         OperationName::EvidenceCheckpoint => {
@@ -462,8 +462,8 @@ fn rules() -> Value {
     json!({ "rules": [{ "on": ["execution.failed"], "to": ["nobody"] }] })
 }
 
-/// An intent under a key that belongs to the door. [`one_key_is_one_execution`] sends it through
-/// the other doors as well.
+/// Returns an intent with an idempotency key specific to the transport. [`one_key_is_one_execution`] also sends it
+/// over the other transports.
 fn submission(door: Door) -> Request {
     let key = match door {
         Door::Http => "http",
@@ -485,13 +485,13 @@ fn submission(door: Door) -> Request {
         .typed(&words)
 }
 
-/// An answer without the members that depend on the time of the request.
+/// Returns a response without the fields that depend on the time of the request.
 fn lasting(body: &Value) -> Value {
     let mut lasting = body.clone();
     for member in ["position", "checkpoint"] {
         lasting.as_object_mut().unwrap().remove(member);
     }
-    // The services are at work while they are asked about.
+    // The services keep working between the requests, so their figures change.
     let services = lasting.get_mut("services").and_then(Value::as_array_mut);
     for service in services.into_iter().flatten() {
         for figure in ["connections", "waiting", "underWay", "behind"] {
@@ -502,7 +502,7 @@ fn lasting(body: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn every_operation_is_answered_alike_through_every_door() {
+async fn every_operation_returns_the_same_response_over_every_transport() {
     let stage = Stage::set().await;
     let shown = Shown::set(&stage).await;
     for operation in OperationName::ALL {
@@ -521,7 +521,7 @@ async fn every_operation_is_answered_alike_through_every_door() {
             if door == Door::Nats {
                 assert_eq!(first.status, said.status, "{operation:?}");
             }
-            // `skill.verify` judges the signature anew for each request, and services are at work all the time.
+            // `skill.verify` checks the signature again for each request, and service health changes constantly.
             let changes = matches!(
                 operation,
                 OperationName::SkillVerify | OperationName::HealthGet
@@ -534,7 +534,7 @@ async fn every_operation_is_answered_alike_through_every_door() {
     for operation in OperationName::ALL {
         let (request, code) = refused(&shown, operation);
         refused_alike(&stage, operation, &request, code).await;
-        // A finding names the place of the fault in the input.
+        // A finding reports the path of the invalid input.
         let nonsense = Request::of(request.who, json!({ "nonsense": 7 }));
         if code != Code::Forbidden {
             let said = refused_alike(&stage, operation, &nonsense, Code::InvalidInput).await;
@@ -548,13 +548,13 @@ async fn every_operation_is_answered_alike_through_every_door() {
     assert!(events.len() > 25, "{events:#?}");
 }
 
-/// A key leads to the same execution through every door, whichever door sent it first.
+/// Checks that a key returns the same execution over every transport, whichever transport sent it first.
 async fn one_key_is_one_execution(stage: &Stage) {
     for first in Door::ALL {
         let mut ids = BTreeSet::new();
         for door in Door::ALL {
             let mut request = submission(first);
-            // The command sends exactly `input` if no `words` are given.
+            // Without `words`, the CLI sends exactly `input`.
             request.words = None;
             let said = request
                 .through(stage, door, OperationName::IntentSubmit)
@@ -569,7 +569,7 @@ async fn one_key_is_one_execution(stage: &Stage) {
     }
 }
 
-/// Sends a request through all doors, and checks that they refuse it with the same problem.
+/// Sends a request over all transports and checks that they reject it with the same problem.
 async fn refused_alike(
     stage: &Stage,
     operation: OperationName,
@@ -594,9 +594,9 @@ async fn refused_alike(
     http
 }
 
-/// A resource gives the same answer at its path as the query behind it.
+/// A GET of a resource path returns the same response as the underlying query.
 #[tokio::test]
-async fn every_resource_is_answered_as_its_query() {
+async fn every_resource_returns_the_same_response_as_its_query() {
     let stage = Stage::set().await;
     let shown = Shown::set(&stage).await;
     let queries = RESOURCES
@@ -624,9 +624,9 @@ async fn every_resource_is_answered_as_its_query() {
     assert!(asked > 5, "{asked}");
 }
 
-/// `/v1/me` is not an operation: it needs no grant, and over NATS the subject already names the caller.
+/// `/v1/me` is not an operation: it needs no grant, and over NATS the subject already identifies the caller.
 #[tokio::test]
-async fn who_one_is_is_told_over_http_alone() {
+async fn the_callers_identity_is_available_only_over_http() {
     let stage = Stage::set().await;
     for (who, grant) in [
         ("approver", "execution.approve"),

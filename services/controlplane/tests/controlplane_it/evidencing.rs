@@ -1,4 +1,4 @@
-//! Checkpoints and evidence in the hands of others, and what they prove.
+//! What checkpoints and evidence prove to third parties.
 
 use std::fs;
 
@@ -17,7 +17,7 @@ fn hello(world: &World) -> String {
 }
 
 #[tokio::test]
-async fn who_keeps_a_checkpoint_sees_that_the_log_was_exchanged() {
+async fn a_saved_checkpoint_detects_a_replaced_log() {
     let mut world = World::up().await;
     let kept = world.directory.path().join("kept.checkpoint");
     let keep = ["evidence", "checkpoint", "--keep", kept.to_str().unwrap()];
@@ -27,12 +27,12 @@ async fn who_keeps_a_checkpoint_sees_that_the_log_was_exchanged() {
     let grown = world.type_in(&keep);
     assert_eq!(grown.code, 0, "{}", grown.err);
     let told = grown.out;
-    assert!(told.contains("out of which they grew"), "{told}");
+    assert!(told.contains("consistent with that checkpoint"), "{told}");
 
     let replay = ["replay", "--all", "--checkpoint", kept.to_str().unwrap()];
     assert_eq!(world.type_in(&replay).code, 0);
 
-    // Another log in the same directory, longer than the first.
+    // Replace the log with a longer one in the same directory.
     let before = fs::read_to_string(&kept).unwrap();
     world.kill9().await;
     fs::remove_dir_all(world.path("broker")).unwrap();
@@ -47,17 +47,21 @@ async fn who_keeps_a_checkpoint_sees_that_the_log_was_exchanged() {
     assert_eq!(exchanged.code, 1, "{}", exchanged.out);
     let told = exchanged.err;
     assert!(told.contains("contradict each other"), "{told}");
-    // The kept checkpoint and the refused one together prove the contradiction.
+    // Together, the saved checkpoint and the rejected one prove the contradiction.
     assert_eq!(fs::read_to_string(&kept).unwrap(), before);
     let other = fs::read_to_string(kept.with_extension("checkpoint.refused")).unwrap();
     assert!(other.contains("CONTROL_PLANE_CATALOGUE"), "{other}");
     let replayed = world.type_in(&replay);
     assert_eq!(replayed.code, 1, "{}", replayed.err);
-    assert!(replayed.out.contains("signed for"), "{}", replayed.out);
+    assert!(
+        replayed.out.contains("do not match the checkpoint"),
+        "{}",
+        replayed.out
+    );
 }
 
 #[tokio::test]
-async fn an_execution_is_checked_by_someone_without_a_control_plane() {
+async fn evidence_is_verified_without_a_control_plane() {
     let world = World::up().await;
     let id = hello(&world);
     let file = world.directory.path().join("evidence.json");
@@ -85,36 +89,33 @@ async fn an_execution_is_checked_by_someone_without_a_control_plane() {
     assert!(report["grownSince"].is_string(), "{report:#}");
     assert_eq!(report["executionId"], json!(id));
     assert_eq!(report["lastEvent"], "execution.completed");
-    assert_eq!(verify("").code, 2, "nobody is believed unnamed");
+    assert_eq!(verify("").code, 2, "a trusted key must be specified");
 
-    // The key of another control plane is refused, whatever its name is.
+    // The key of another control plane is rejected, regardless of its name.
     let stranger = World::up().await;
     let other = stranger.ask(&["evidence", "checkpoint"]);
     let other = verify(other["verifier"].as_str().unwrap());
     assert_eq!(other.code, 1, "{}", other.out);
 
-    // Evidence must hold exactly the signed events: all of them, in their order, from the same log.
+    // Evidence must contain exactly the signed events: all of them, in order, and from the same log.
     let forgeries: [(Forge, &str); 5] = [
         (
             |it| it["entries"][2]["payload"] = it["entries"][3]["payload"].clone(),
-            "were changed",
+            "were modified",
         ),
         (
             |it| drop(it["entries"].as_array_mut().unwrap().pop()),
-            "left out",
+            "removed",
         ),
         (
             |it| it["entries"].as_array_mut().unwrap().swap(0, 1),
-            "put elsewhere",
+            "reordered",
         ),
         (
             |it| it["entries"][2]["proof"] = json!([]),
-            "it was not signed for",
+            "the checkpoint does not contain it",
         ),
-        (
-            |it| it["consistency"] = json!({}),
-            "is not shown to have grown",
-        ),
+        (|it| it["consistency"] = json!({}), "no valid proof that"),
     ];
     for (forge, named) in forgeries {
         let mut forged = evidence.clone();
@@ -127,9 +128,9 @@ async fn an_execution_is_checked_by_someone_without_a_control_plane() {
     }
 }
 
-/// Exports and evidence give the same answers as the running control plane.
+/// Exports and evidence files produce the same output as the running control plane.
 #[tokio::test]
-async fn files_say_the_same_as_the_control_plane() {
+async fn files_produce_the_same_output_as_the_control_plane() {
     let world = World::up().await;
     let id = hello(&world);
     let path = |name: &str| world.directory.path().join(name);

@@ -1,4 +1,4 @@
-//! `doctor`: what each group makes of what it read, and what is said of real control planes.
+//! `doctor`: how each group of checks evaluates its data, and what is reported for real control planes.
 
 use std::fs;
 
@@ -24,7 +24,7 @@ use testkit::nats::{NatsServer, ServerOptions};
 
 use crate::world::{STOP_WITHIN, World, directory, type_in};
 
-/// Checks what is said, finding by finding: its state, and a part of its text or advice.
+/// Checks each finding's state and a fragment of its text or advice.
 #[track_caller]
 fn then(findings: &[Finding], wanted: &[(State, &str)]) {
     assert_eq!(findings.len(), wanted.len(), "{findings:#?}");
@@ -40,7 +40,7 @@ fn at(ms: i64) -> Timestamp {
 }
 
 #[test]
-fn an_address_is_judged_by_its_answer() {
+fn an_address_is_evaluated_by_its_response() {
     let given = |answer| {
         addresses::judge(&[Probe {
             who: "`planner`".to_owned(),
@@ -51,7 +51,7 @@ fn an_address_is_judged_by_its_answer() {
     };
     then(
         &given(Reply::Ready),
-        &[(State::Well, "answers at http://here")],
+        &[(State::Well, "is responding at http://here")],
     );
     let not_ready = Reply::NotReady(vec!["no leader".to_owned()]);
     then(
@@ -60,7 +60,7 @@ fn an_address_is_judged_by_its_answer() {
     );
     then(
         &given(Reply::Strange(404)),
-        &[(State::Wrong, "something else answers")],
+        &[(State::Wrong, "a different server responded")],
     );
     then(
         &given(Reply::Silent("refused".to_owned())),
@@ -69,7 +69,7 @@ fn an_address_is_judged_by_its_answer() {
 }
 
 #[test]
-fn clocks_may_be_as_far_apart_as_an_answer_takes() {
+fn the_clock_check_allows_for_the_response_time() {
     let given = |theirs, step_ms| {
         let clock = Clock {
             theirs: at(theirs),
@@ -91,7 +91,7 @@ fn clocks_may_be_as_far_apart_as_an_answer_takes() {
 }
 
 #[test]
-fn a_disk_has_to_be_given_room_before_it_is_full() {
+fn a_nearly_full_disk_is_reported() {
     let given = |used| {
         disk::judge(&[Room {
             what: "the disk".to_owned(),
@@ -101,14 +101,14 @@ fn a_disk_has_to_be_given_room_before_it_is_full() {
     };
     then(
         &given(50 << 30),
-        &[(State::Well, "50 % full, and has room for 50 GiB")],
+        &[(State::Well, "50% full, with 50 GiB free")],
     );
-    then(&given(95 << 30), &[(State::Wrong, "more room")]);
-    then(&given(200 << 30), &[(State::Wrong, "room for 0 MiB")]);
+    then(&given(95 << 30), &[(State::Wrong, "add space")]);
+    then(&given(200 << 30), &[(State::Wrong, "with 0 MiB free")]);
 }
 
 #[test]
-fn a_certificate_has_to_be_renewed_two_weeks_before_its_end() {
+fn a_certificate_must_be_renewed_two_weeks_before_it_expires() {
     const DAY: i64 = 24 * 60 * 60 * 1000;
     let given = |certificate| {
         let url = "https://here".to_owned();
@@ -126,11 +126,14 @@ fn a_certificate_has_to_be_renewed_two_weeks_before_its_end() {
         &[(State::Wrong, "renew it now")],
     );
     let refused = Certificate::Refused("expired".to_owned());
-    then(&given(refused), &[(State::Wrong, "is refused: expired")]);
+    then(
+        &given(refused),
+        &[(State::Wrong, "is not trusted: expired")],
+    );
 }
 
 #[test]
-fn a_user_of_the_broker_may_do_what_it_needs_and_no_more() {
+fn a_broker_user_must_have_the_required_permissions_and_no_more() {
     let list = |subjects: &[&str]| subjects.iter().map(|it| (*it).to_owned()).collect();
     let may = |publish: &[&str], never: &[&str]| Permissions {
         publish: list(publish),
@@ -153,7 +156,7 @@ fn a_user_of_the_broker_may_do_what_it_needs_and_no_more() {
     let wider = may(&["cp.*.>", "$JS.ACK.>"], &["$JS.API.X"]);
     then(&given(KnownRights::May(wider)), &[(State::Well, "")]);
     let older = may(&["cp.skill.*"], &["$JS.API.X"]);
-    let said = "may not publish to `cp.skill.>`, nor to 1 more";
+    let said = "lacks permission to publish to `cp.skill.>` and 1 more";
     then(&given(KnownRights::May(older)), &[(State::Wrong, said)]);
     let open = may(&["cp.skill.>", "$JS.ACK.>"], &[]);
     then(
@@ -162,7 +165,7 @@ fn a_user_of_the_broker_may_do_what_it_needs_and_no_more() {
     );
     then(
         &given(KnownRights::May(may(&[">"], &[]))),
-        &[(State::Wrong, "may publish everything")],
+        &[(State::Wrong, "can publish to every subject")],
     );
     then(
         &given(KnownRights::Nothing),
@@ -170,7 +173,7 @@ fn a_user_of_the_broker_may_do_what_it_needs_and_no_more() {
     );
     then(
         &given(KnownRights::Refused("no".to_owned())),
-        &[(State::Wrong, "does not let in `executor`: no")],
+        &[(State::Wrong, "rejected the user `executor`: no")],
     );
     then(
         &permissions::judge(&[]),
@@ -179,7 +182,7 @@ fn a_user_of_the_broker_may_do_what_it_needs_and_no_more() {
 }
 
 #[test]
-fn of_a_broker_each_server_counts() {
+fn every_server_of_a_broker_is_checked() {
     let server = |version: &str, fsyncs, stores| Described {
         server: Server {
             stores,
@@ -200,7 +203,7 @@ fn of_a_broker_each_server_counts() {
             clock: None,
         }))
     };
-    let streams = (State::Well, "every stream");
+    let streams = (State::Well, "all log streams");
     let new = || server("2.15.1", true, true);
     then(&given(&[new(), new()]), &[streams, (State::Well, "`disk`")]);
     then(
@@ -219,15 +222,15 @@ fn of_a_broker_each_server_counts() {
         &given(&[new(), server("", false, false)]),
         &[
             streams,
-            (State::Wrong, "`b` stores nothing"),
+            (State::Wrong, "`b` is not storing data"),
             (State::Well, "`disk`"),
         ],
     );
-    then(&given(&[]), &[streams, (State::Unknown, "power cut")]);
+    then(&given(&[]), &[streams, (State::Unknown, "power failure")]);
 }
 
 #[test]
-fn people_and_workers_that_are_missing_are_named() {
+fn missing_users_and_workers_are_reported() {
     let given = |policy| {
         people::judge(&People {
             file: None,
@@ -239,8 +242,8 @@ fn people_and_workers_that_are_missing_are_named() {
         })
     };
     let known = [
-        (State::Well, "`ada` are good"),
-        (State::Wrong, "`bob` is refused: expired"),
+        (State::Well, "`ada` are valid"),
+        (State::Wrong, "`bob` was rejected: expired"),
     ];
     let and = |last| [&known[..], &[last]].concat();
     then(&given(None), &known);
@@ -258,21 +261,24 @@ fn people_and_workers_that_are_missing_are_named() {
         file: Some(("principals.json".to_owned(), 0)),
         ..People::default()
     };
-    then(&people::judge(&nobody), &[(State::Wrong, "names nobody")]);
+    then(
+        &people::judge(&nobody),
+        &[(State::Wrong, "has no principals")],
+    );
 
     let skills = [("a", Some(true)), ("b", Some(false)), ("c", None)];
     let skills = skills.map(|(name, served)| (name.to_owned(), served));
     then(
         &workers::judge(&skills.into()),
         &[
-            (State::Well, "somebody serves `a`"),
-            (State::Wrong, "nobody serves `b`"),
+            (State::Well, "a worker is connected for `a`"),
+            (State::Wrong, "no worker is connected for `b`"),
             (State::Unknown, "`c`"),
         ],
     );
 }
 
-/// The texts of the findings in this state.
+/// Returns the text of each finding in the given state.
 fn said(report: &str, state: &str) -> Vec<String> {
     let report: Value = serde_json::from_str(report).unwrap();
     let groups = report["groups"].as_array().unwrap().iter();
@@ -284,7 +290,7 @@ fn said(report: &str, state: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_control_plane_is_well_until_something_is_done_to_it() {
+async fn a_control_plane_passes_all_checks_until_it_is_broken() {
     let world = World::up().await;
     let before = world.file("context.json");
     let well = world.type_in(&["doctor", "--json"]);
@@ -311,13 +317,13 @@ async fn a_control_plane_is_well_until_something_is_done_to_it() {
         );
     }
 
-    // A password that the broker does not know, a token that nobody knows, and no voter.
+    // Introduce a wrong broker password and a revoked token, which also leaves no approver.
     fs::write(world.path("secrets/planner.password"), "another").unwrap();
     world.ask(&["user", "revoke", "approver"]);
     let ill = world.type_in(&["doctor", "--json"]);
     assert_eq!(ill.code, 1, "{}", ill.err);
     let wrong = said(&ill.out, "wrong").join("\n");
-    for part in ["does not let in `planner`", "has nobody"] {
+    for part in ["rejected the user `planner`", "has nobody"] {
         assert!(wrong.contains(part), "`{part}` is not in\n{wrong}");
     }
 
@@ -331,14 +337,14 @@ async fn a_control_plane_is_well_until_something_is_done_to_it() {
 }
 
 #[tokio::test]
-async fn of_a_broker_without_services_its_streams_and_users_are_looked_at() {
+async fn streams_and_users_are_checked_on_a_broker_without_services() {
     let directory = directory();
     let passwords = directory.path().join("passwords");
     let passwords = passwords.to_str().unwrap();
     let streams = ["--streams", "2"];
     let store = ["--store", "@DATA@", "--passwords", passwords];
     let config = type_in(&[&["broker-config"][..], &store, &streams].concat());
-    // The test chooses address and port.
+    // The test chooses the address and port.
     let config = config.out.replacen("listen: \"127.0.0.1:4222\"\n", "", 1);
     let server = NatsServer::start(ServerOptions {
         config,
@@ -370,7 +376,7 @@ async fn of_a_broker_without_services_its_streams_and_users_are_looked_at() {
     assert_eq!(installed.code, 0, "{}", installed.err);
     let made = doctor();
     assert_eq!(made.code, 0, "{}{}", made.out, made.err);
-    for part in ["survives a power cut", "11 of the broker's users"] {
+    for part in ["survive a power failure", "11 of the broker's users"] {
         assert!(made.out.contains(part), "`{part}` is not in\n{}", made.out);
     }
 }
