@@ -1,5 +1,5 @@
-//! Sends every example of the published description to a running system, and checks the answer
-//! against the description. Each example gets the objects that it needs.
+//! Sends every example in the published OpenAPI document to a running system and validates the response against the
+//! document. The objects that each example needs are created first.
 
 use std::{collections::BTreeMap, fs, time::Duration};
 
@@ -17,7 +17,7 @@ use worker::Call;
 
 use crate::{gateway::client, operating::raised, world::World};
 
-/// A request as the description writes it.
+/// An example request from the OpenAPI document.
 struct Example {
     /// The name of the operation without the suffix `.resource` or `.query`.
     operation: String,
@@ -36,7 +36,7 @@ impl Example {
     }
 }
 
-/// Every example of a description. Examples that change what others need come last.
+/// Returns every example in an OpenAPI document. Examples that change state that others depend on are sorted last.
 fn examples(document: &Value) -> Vec<Example> {
     let mut examples = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
@@ -61,7 +61,7 @@ fn examples(document: &Value) -> Vec<Example> {
             };
             match described.pointer("/requestBody/content") {
                 None => {
-                    // A query that does not fit into a query string is sent with a body.
+                    // A query that cannot be expressed as a query string is sent with a body instead.
                     let lacks = |it: &Value| it["required"] == true && it["example"].is_null();
                     if !path.ends_with("/events") && !parameters.iter().any(lacks) {
                         examples.push(bare());
@@ -92,7 +92,7 @@ fn examples(document: &Value) -> Vec<Example> {
         }
     }
     let rank = |it: &Example| match it.operation.as_str() {
-        // The example of another operation makes what these end.
+        // These operations remove what another operation's example creates.
         "hold.lift" | "skill.disable" | "schedule.disable" => 1,
         "policy.activate" => 2,
         _ => 0,
@@ -101,7 +101,8 @@ fn examples(document: &Value) -> Vec<Example> {
     examples
 }
 
-/// The examples of all parameters in one place: path, query or header. A list gives a pair for each item.
+/// Returns the examples of all parameters in one location: path, query or header. A list produces one pair per
+/// item.
 fn texts(parameters: &[Value], place: &str) -> Vec<(String, String)> {
     let mut texts = Vec::new();
     for parameter in parameters.iter().filter(|it| it["in"] == place) {
@@ -132,18 +133,18 @@ fn filled(path: &str, parameters: &[Value]) -> String {
     })
 }
 
-/// A control plane, and a person who may do everything.
+/// A control plane and a user with every grant.
 struct Desk {
     world: World,
     client: Client,
     url: String,
     token: String,
     document: Value,
-    /// Calls of `acme.desk` that reached its worker. The worker answers none of them.
+    /// Calls to `acme.desk` that reached its worker. The worker never responds.
     called: Mutex<mpsc::UnboundedReceiver<Call>>,
 }
 
-/// Values of the running system, by the placeholders that the examples have for them.
+/// Actual values from the running system, keyed by their placeholders in the examples.
 type Real = BTreeMap<&'static str, String>;
 
 impl Desk {
@@ -165,7 +166,7 @@ impl Desk {
             document: Value::Null,
         };
         desk.document = desk.get("/openapi.json").await;
-        // Services read the file of principals once a second.
+        // Services reload the principals file once a second.
         for (path, body) in [
             ("/v1/execution.list", json!({})),
             ("/v1/plan.compile", json!({})),
@@ -197,7 +198,7 @@ impl Desk {
         }
     }
 
-    /// Sends an example, and returns the status, media type and body of the answer.
+    /// Sends an example and returns the status, media type and body of the response.
     async fn send(&self, example: &Example) -> (u16, String, Value) {
         let mut url: Url = format!("{}{}", self.url, example.path).parse().unwrap();
         if !example.query.is_empty() {
@@ -228,10 +229,10 @@ impl Desk {
             }
         };
         let asked = tokio::time::timeout(Duration::from_secs(30), asking).await;
-        asked.expect("it does not come to stand so")
+        asked.expect("timed out waiting for the expected state")
     }
 
-    /// Submits an intent as another person, and waits until its execution has the status.
+    /// Submits an intent as another user and waits until its execution reaches `status`.
     async fn asked_for(&self, draft: &str, options: &[&str], status: &str) -> Real {
         let mut words = vec!["--as", "submitter", "intent", "submit", "Say hello"];
         words.extend(["--draft", draft]);
@@ -273,7 +274,7 @@ impl Desk {
         real
     }
 
-    /// Prepares the objects that the example of this operation is about.
+    /// Creates the objects that the example of this operation refers to.
     async fn real(&self, operation: &str) -> Real {
         match operation {
             "plan.compile" | "plan.verify" | "execution.start" | "execution.cancel"
@@ -290,7 +291,7 @@ impl Desk {
             | "execution.retry.many" => self.blocked().await,
             "execution.pause" | "execution.abort" | "execution.shutdown" | "execution.signal"
             | "execution.comment" => self.asked_for(WAITS, &[], "running").await,
-            // Only the requester may report.
+            // Only the requester can send this report.
             "execution.caller.report" => {
                 let draft: Value = serde_json::from_str(WAITS).unwrap();
                 let intent = json!({ "workspaceId": "demo", "text": "Wait", "draft": draft });
@@ -317,7 +318,7 @@ impl Desk {
         }
     }
 
-    /// Runs a step whose worker is called, and returns its ids with the token of the call.
+    /// Runs a step until its worker is called, and returns its IDs and the call's completion token.
     async fn called(&self) -> Real {
         self.install_desk();
         let mut real = self.asked_for(CALLS, &[], "running").await;
@@ -327,7 +328,7 @@ impl Desk {
         real
     }
 
-    /// Runs a step whose worker does not answer in time.
+    /// Runs a step whose worker does not respond in time.
     async fn unanswered(&self) -> Real {
         self.install_desk();
         let real = self.asked_for(LAPSES, &[], "failed").await;
@@ -338,10 +339,10 @@ impl Desk {
     async fn call(&self) -> Call {
         let called = async { self.called.lock().await.recv().await.unwrap() };
         let call = tokio::time::timeout(Duration::from_secs(30), called).await;
-        call.expect("the worker is not called")
+        call.expect("the worker was not called")
     }
 
-    /// Installs the skill of the worker that never answers.
+    /// Installs the skill of the worker that never responds.
     fn install_desk(&self) {
         let mut manifest = examples::input(OperationName::SkillInstall)["manifest"].take();
         manifest["skill"]["key"] = json!("acme.desk");
@@ -355,7 +356,7 @@ impl Desk {
         self.world.ask(&["skill", "install", signed]);
     }
 
-    /// Replaces the placeholder for a signature by a signature that this control plane trusts.
+    /// Replaces the signature placeholder with a signature that this control plane trusts.
     fn sign(&self, body: &mut Value) {
         if body["manifest"]["signature"]["signature"] == SIGNATURE {
             let file = self.world.directory.path().join("manifest.json");
@@ -364,8 +365,7 @@ impl Desk {
         }
     }
 
-    /// Sends an example, and checks that it succeeds with a status, media type and body that the
-    /// description has.
+    /// Sends an example and checks that it succeeds with a documented status, media type and body.
     async fn holds(&self, mut example: Example) {
         let real = self.real(&example.operation).await;
         example.path = put(&example.path, &real);
@@ -383,7 +383,7 @@ impl Desk {
         let schema = &content[&kind]["schema"];
         assert!(
             !schema.is_null(),
-            "{name}: {status} as {kind} is not described"
+            "{name}: {status} with {kind} is not documented"
         );
         let mut whole: Map<String, Value> = schema.as_object().unwrap().clone();
         whole.insert("components".to_owned(), self.document["components"].clone());
@@ -397,11 +397,11 @@ const HELLO: &str =
 
 const CALLS: &str = r#"{"steps":[{"id":"hello","uses":"acme.desk/add","with":{"text":"hello"}}]}"#;
 
-/// The same, with little time for the answer.
+/// Like `CALLS`, with a short timeout.
 const LAPSES: &str = r#"{"steps":[{"id":"hello","uses":"acme.desk/add","with":{"text":"hello"},
     "timeoutMs":300,"retry":{"maxAttempts":1}}]}"#;
 
-/// Takes calls and never answers them, so that other programs can report the outcome.
+/// Starts a worker that accepts calls and never responds, so that other clients can report the outcome.
 async fn worker(world: &World, context: &Value) -> mpsc::UnboundedReceiver<Call> {
     let password = world.file("secrets/worker.password");
     let url = context["natsUrl"].as_str().unwrap();
@@ -438,7 +438,7 @@ fn put(text: &str, real: &Real) -> String {
 }
 
 #[tokio::test]
-async fn every_example_is_answered_as_it_is_described() {
+async fn every_example_succeeds_with_a_documented_response() {
     let desk = Desk::open().await;
     let examples = examples(&desk.document);
     for name in OperationName::ALL.map(OperationName::short) {
@@ -449,9 +449,9 @@ async fn every_example_is_answered_as_it_is_described() {
     }
 }
 
-/// A placeholder that is in no example would replace nothing, and no other test would notice.
+/// A placeholder that appears in no example would replace nothing, and no other test would detect that.
 #[test]
-fn what_stands_for_real_values_is_in_the_examples() {
+fn every_placeholder_appears_in_an_example() {
     let document = contracts::registry::openapi::document().to_string();
     for name in [
         WORKSPACE,

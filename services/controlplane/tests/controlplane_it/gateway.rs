@@ -1,4 +1,4 @@
-//! The gateway of `up`: commands and queries under one address.
+//! The gateway of `up`, which serves commands and queries at a single address.
 
 use std::{convert::Infallible, net::SocketAddr};
 
@@ -18,13 +18,13 @@ use tokio_util::sync::CancellationToken;
 use crate::world::World;
 
 pub fn client() -> Client {
-    // Fails if another test has installed the provider, which does no harm.
+    // Fails harmlessly if another test has already installed the provider.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let builder = Client::builder().no_proxy().tls_certs_only([]);
     builder.build().unwrap()
 }
 
-/// A service that answers with its name and the request that it received.
+/// Starts a service that responds with its name and the request that it received.
 async fn service(name: &'static str) -> SocketAddr {
     let routes = Router::new().fallback(async move |headers: HeaderMap, request: Request| {
         let headers: Vec<(String, String)> = headers
@@ -68,13 +68,13 @@ async fn nowhere() -> SocketAddr {
 }
 
 fn agents(behind: Behind) -> Door {
-    // The door has a client of its own, which needs the provider that this one installs.
+    // The MCP endpoint has its own HTTP client, which needs the crypto provider that `client` installs.
     let _ = client();
     behind.door("http://127.0.0.1").unwrap()
 }
 
 #[tokio::test]
-async fn each_request_goes_to_the_service_that_answers_it() {
+async fn each_request_is_routed_to_the_right_service() {
     let url = gateway(Behind {
         intake: service("intake").await,
         projector: service("projector").await,
@@ -125,7 +125,7 @@ async fn each_request_goes_to_the_service_that_answers_it() {
     }
 }
 
-/// Signs in as a browser does that has followed a link.
+/// Signs in like a browser that follows a sign-in link.
 async fn follow(link: &str) -> StatusCode {
     let (page, code) = link.split_once("/sign-in#code=").unwrap();
     let asked = client().post(format!("{page}/session"));
@@ -134,7 +134,7 @@ async fn follow(link: &str) -> StatusCode {
 }
 
 #[tokio::test]
-async fn a_link_signs_in_once_as_the_user_that_it_was_made_for() {
+async fn a_sign_in_link_works_once_and_for_its_own_user() {
     let routes = Router::new().route(
         "/session",
         post(async |body: String| {
@@ -166,7 +166,7 @@ async fn a_link_signs_in_once_as_the_user_that_it_was_made_for() {
 }
 
 #[tokio::test]
-async fn a_link_that_could_not_be_followed_stays_good() {
+async fn a_sign_in_link_stays_valid_after_a_failed_attempt() {
     let gone = listening(Router::new().fallback(async || StatusCode::SERVICE_UNAVAILABLE)).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -191,7 +191,7 @@ async fn a_link_that_could_not_be_followed_stays_good() {
 }
 
 #[tokio::test]
-async fn what_is_said_of_one_connection_stays_on_it() {
+async fn hop_by_hop_headers_are_not_forwarded() {
     let url = gateway(Behind {
         intake: nowhere().await,
         projector: service("projector").await,
@@ -218,7 +218,7 @@ async fn what_is_said_of_one_connection_stays_on_it() {
 }
 
 #[tokio::test]
-async fn a_service_that_is_not_there_is_a_problem_that_says_what_to_do() {
+async fn an_unreachable_service_returns_a_problem_with_retry_after() {
     let url = gateway(Behind {
         intake: nowhere().await,
         projector: service("projector").await,
@@ -240,16 +240,16 @@ async fn a_service_that_is_not_there_is_a_problem_that_says_what_to_do() {
     let ready: Value = ready.json().await.unwrap();
     assert_eq!(
         ready["reasons"],
-        json!({ "intake": "it cannot be reached" })
+        json!({ "intake": "the service is unreachable" })
     );
     let alive = client.get(format!("{url}/healthz")).send().await.unwrap();
     assert_eq!(alive.status(), StatusCode::OK);
 }
 
-/// The gateway passes on each piece of a feed at once. When the caller disconnects, the gateway
-/// disconnects from the service too.
+/// The gateway forwards each chunk of a feed immediately. When the caller disconnects, the gateway also disconnects
+/// from the service.
 #[tokio::test]
-async fn a_feed_is_passed_on_as_it_comes() {
+async fn a_feed_is_streamed_without_buffering() {
     let (pieces, gone) = mpsc::channel::<&str>(1);
     let stream = futures::stream::unfold(gone, async |mut pieces| {
         let piece = pieces.recv().await?;
@@ -275,7 +275,7 @@ async fn a_feed_is_passed_on_as_it_comes() {
 }
 
 #[tokio::test]
-async fn up_has_one_address_for_all() {
+async fn up_serves_commands_and_queries_at_one_address() {
     let world = World::up().await;
     let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     let url = context["url"].as_str().unwrap();
@@ -306,9 +306,9 @@ async fn up_has_one_address_for_all() {
     assert_eq!(ask("GET", "/readyz").await.status(), StatusCode::OK);
 }
 
-/// Intake and the projector both know the session, although only one of them has opened it.
+/// Intake and the projector both accept the session, although only one of them created it.
 #[tokio::test]
-async fn a_browser_that_has_signed_in_commands_and_asks() {
+async fn a_signed_in_browser_can_send_commands_and_queries() {
     let world = World::up().await;
     let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     let url = context["url"].as_str().unwrap();
@@ -333,10 +333,10 @@ async fn a_browser_that_has_signed_in_commands_and_asks() {
     assert_eq!(asked.send().await.unwrap().status(), StatusCode::OK);
 }
 
-/// A service refuses some requests without reading their bodies, and closes the connection. No
-/// other request may be lost with it.
+/// A service rejects some requests without reading their bodies, and closes the connection. This must not cause any
+/// other request to fail.
 #[tokio::test]
-async fn a_request_that_was_refused_unread_takes_no_other_with_it() {
+async fn rejecting_a_request_with_an_unread_body_does_not_affect_others() {
     let world = World::up().await;
     let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     let url = context["url"].as_str().unwrap();

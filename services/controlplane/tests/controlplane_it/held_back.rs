@@ -1,4 +1,5 @@
-//! Ways to hold a control plane back: stopped processes, and a caller that takes all its places.
+//! Helpers that stall a control plane: suspended processes, and a caller that uses all of its concurrent request
+//! slots.
 
 use std::process::Command;
 
@@ -12,7 +13,7 @@ use crate::{
     world::World,
 };
 
-/// A stopped process of a control plane. It continues when `goes_on` is called or this value is dropped.
+/// A suspended control plane process. It resumes when `goes_on` is called or this value is dropped.
 pub struct Stopped {
     pid: i32,
 }
@@ -42,13 +43,13 @@ fn signal(signal: &str, pid: i32) {
     assert!(sent.unwrap().success(), "{signal} to {pid}");
 }
 
-/// Requests of one principal to the read model that were let in, but whose bodies are not sent yet.
+/// One principal's requests to the read model that have been admitted, but whose bodies have not been sent yet.
 pub struct OneTooMany {
     streams: Vec<TcpStream>,
 }
 
 impl OneTooMany {
-    /// Opens as many requests as there are places.
+    /// Opens one request for each of `places` slots.
     pub async fn of(doors: &Doors, who: &str, places: usize) -> Self {
         let address = doors.world.file("run/projector.address");
         let token = &doors.person(WORKSPACE, who).token;
@@ -60,7 +61,7 @@ impl OneTooMany {
         for _ in 0..places {
             let mut stream = TcpStream::connect(address.trim()).await.unwrap();
             stream.write_all(head.as_bytes()).await.unwrap();
-            // The service asks for the body only after it has let the caller in.
+            // The service requests the body only after it has admitted the caller.
             let mut answer = [0; 25];
             stream.read_exact(&mut answer).await.unwrap();
             assert_eq!(&answer, b"HTTP/1.1 100 Continue\r\n\r\n");
@@ -69,7 +70,7 @@ impl OneTooMany {
         Self { streams }
     }
 
-    /// Completes every request, which frees its place.
+    /// Completes every request, which frees its slot.
     pub async fn are_free(self) {
         for mut stream in self.streams {
             stream.write_all(b"{}").await.unwrap();

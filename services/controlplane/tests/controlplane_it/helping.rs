@@ -1,4 +1,4 @@
-//! The output of `--help` and `completion`. The help is committed, and `UPDATE_EXPECT=1` writes it anew.
+//! The output of `--help` and `completion`. The help text is committed; set `UPDATE_EXPECT=1` to regenerate it.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use expect_test::expect_file;
 use crate::world::type_in;
 
 #[test]
-fn help_is_as_it_is_committed() {
+fn help_matches_the_committed_text() {
     let mut text = String::new();
     let mut pages: Vec<Vec<String>> = vec![vec![]];
     while let Some(page) = pages.pop() {
@@ -17,7 +17,7 @@ fn help_is_as_it_is_committed() {
         assert_eq!(answer.code, 0, "{words:?}");
         let words = words.join(" ");
         writeln!(text, "$ controlplane {words}\n{}", answer.out).unwrap();
-        // What follows is the help of the services' own binaries.
+        // The subcommands of `service` print the help of the services' own binaries.
         if words == "service --help" {
             continue;
         }
@@ -32,7 +32,7 @@ fn help_is_as_it_is_committed() {
 }
 
 #[test]
-fn every_shell_completes() {
+fn completions_are_generated_for_every_shell() {
     for shell in ["bash", "zsh", "fish"] {
         let answer = type_in(&["completion", shell]);
         assert_eq!(answer.code, 0);

@@ -1,4 +1,5 @@
-//! `install`, which alone makes streams, and a control plane on a broker that others run.
+//! Tests of `install`, the only command that creates streams, and of a control plane on an externally managed
+//! broker.
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
@@ -10,7 +11,7 @@ use testkit::{
 use crate::world::{STOP_WITHIN, World, command, directory, type_in};
 
 #[tokio::test]
-async fn install_makes_what_is_missing_and_refuses_what_differs() {
+async fn install_creates_missing_streams_and_rejects_different_settings() {
     let server = NatsServer::start(ServerOptions::default()).await;
     let url = server.url();
     let directory = directory();
@@ -52,9 +53,9 @@ async fn install_makes_what_is_missing_and_refuses_what_differs() {
     assert_eq!(install("2").code, 3);
 }
 
-/// Republishing is off by default. Everything else works as before when it is turned on.
+/// Republishing is off by default. Enabling it does not affect anything else.
 #[tokio::test]
-async fn stored_events_are_republished_where_that_is_turned_on() {
+async fn stored_events_are_republished_when_enabled() {
     let world = World::up_with(&["--republish"]).await;
     assert!(
         world
@@ -93,13 +94,16 @@ async fn stored_events_are_republished_where_that_is_turned_on() {
     let draft = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
     let id = world.submit(&["Say hello", "--draft", draft]);
     assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
-    // The configuration of this broker has a user for archiving, so the projector archives.
+    // This broker's configuration has an archiving user, so the projector archives.
     let said = world.file("logs/projector.log");
-    assert!(said.contains("archiving what is older"), "{said}");
+    assert!(
+        said.contains("archiving events outside the live window"),
+        "{said}"
+    );
 }
 
 #[tokio::test]
-async fn it_runs_on_a_broker_that_was_configured_by_the_command() {
+async fn up_runs_on_a_broker_configured_with_broker_config() {
     let directory = directory();
     let passwords = directory.path().join("passwords");
     let passwords = passwords.to_str().unwrap();
@@ -111,7 +115,7 @@ async fn it_runs_on_a_broker_that_was_configured_by_the_command() {
         "@DATA@",
     ]);
     assert_eq!(config.code, 0, "{}", config.err);
-    // The test chooses address and port.
+    // The test chooses the address and port.
     let config = config.out.replacen("listen: \"127.0.0.1:4222\"\n", "", 1);
     assert!(config.contains("sync_interval: always"), "{config}");
     let server = NatsServer::start(ServerOptions {
@@ -129,12 +133,12 @@ async fn it_runs_on_a_broker_that_was_configured_by_the_command() {
     assert_eq!(world.processes(), []);
     assert!(
         server.process().is_running(),
-        "the broker is not ours to stop"
+        "an external broker must not be stopped"
     );
 }
 
 #[tokio::test]
-async fn a_nats_server_that_is_of_no_use_is_refused_with_what_to_do() {
+async fn an_unusable_nats_server_is_rejected_with_advice() {
     let directory = directory();
     let file = directory.path().join("nats-server");
     let data = directory.path().join("data");
@@ -155,13 +159,9 @@ async fn a_nats_server_that_is_of_no_use_is_refused_with_what_to_do() {
     assert!(old.err.contains("is nats-server 2.10"), "{}", old.err);
     let other = start("exit 3");
     assert_eq!(other.code, 1);
-    assert!(
-        other.err.contains("leave `--nats-server` out"),
-        "{}",
-        other.err
-    );
+    assert!(other.err.contains("omit `--nats-server`"), "{}", other.err);
 
-    // The beginning of a program for a 64-bit ARM machine.
+    // The header of an executable for 64-bit ARM.
     let foreign = b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0\x02\0\xb7\0";
     let other = directory.path().join("foreign");
     fs::write(&other, foreign).unwrap();
@@ -170,7 +170,7 @@ async fn a_nats_server_that_is_of_no_use_is_refused_with_what_to_do() {
     let foreign = type_in(&["up", "--data", data_name, "--nats-server", other]);
     assert_eq!(foreign.code, 1);
     assert!(
-        foreign.err.contains("another kind of machine"),
+        foreign.err.contains("not an executable for this platform"),
         "{}",
         foreign.err
     );
@@ -180,7 +180,8 @@ async fn a_nats_server_that_is_of_no_use_is_refused_with_what_to_do() {
     assert!(first.err.contains("an earlier life"), "{}", first.err);
     let dead = start(dies);
     assert_eq!(dead.code, 1);
-    // The message ends with the output of the last process, line by line, and has nothing of earlier ones.
+    // The message ends with the output of the last process, line by line, and contains no output from earlier
+    // ones.
     assert!(
         dead.err.ends_with("nats-server.log:\n  alas\n  ay\n"),
         "{}",
@@ -190,7 +191,7 @@ async fn a_nats_server_that_is_of_no_use_is_refused_with_what_to_do() {
 }
 
 #[tokio::test]
-async fn an_address_that_is_taken_is_named() {
+async fn a_listen_address_that_is_in_use_is_reported() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let directory = directory();
@@ -204,6 +205,6 @@ async fn an_address_that_is_taken_is_named() {
     ];
     let up = Process::spawn("up", command(&words), &directory.path().join("up.log"));
     assert_eq!(up.wait(STOP_WITHIN).await.code(), Some(1));
-    up.line("name another address with `--listen`").await;
+    up.line("specify another address with `--listen`").await;
     assert_eq!(crate::world::processes_of(directory.path()), []);
 }

@@ -1,4 +1,4 @@
-//! `backup` while a control plane is in use, and `restore` in another place.
+//! Tests of `backup` on a control plane that is in use, and of `restore` to another location.
 
 use std::{fs, path::Path, process::Output, thread};
 
@@ -11,7 +11,7 @@ use crate::{
 
 const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
 
-/// A plan that is under way when the backup is taken, and goes on by a timer.
+/// A plan that is running when the backup is taken and resumes on a timer.
 const WAIT: &str = r#"{"steps":[
     {"id":"wait","uses":"core.wait/wait","with":{"ms":3000}},
     {"id":"hello","uses":"core.echo/echo","needs":["wait"],"with":{}}
@@ -47,7 +47,7 @@ fn events_of(world: &World, execution: &str) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn what_is_backed_up_in_use_goes_on_elsewhere_and_nothing_is_done_twice() {
+async fn a_live_backup_resumes_elsewhere_without_repeating_steps() {
     let world = World::up().await;
     let hello = ["Say hello", "--draft", HELLO];
     let done = world.submit(&hello);
@@ -72,7 +72,11 @@ async fn what_is_backed_up_in_use_goes_on_elsewhere_and_nothing_is_done_twice() 
     assert_eq!(taken.code, 0, "{}", taken.err);
     busy.join().unwrap();
     let again = backup(&world, &kept);
-    assert_eq!(again.code, 2, "a backup is not written over: {}", again.err);
+    assert_eq!(
+        again.code, 2,
+        "a backup must not be overwritten: {}",
+        again.err
+    );
     stop(&world).await;
 
     let data = data_in(place.path());
@@ -103,7 +107,7 @@ async fn what_is_backed_up_in_use_goes_on_elsewhere_and_nothing_is_done_twice() 
 }
 
 #[tokio::test]
-async fn a_backup_that_is_not_whole_is_refused_and_what_was_under_way_can_be_cancelled() {
+async fn restore_rejects_a_corrupt_backup_and_can_cancel_unfinished_executions() {
     let world = World::up().await;
     let blocked = world.submit(&["Say hello", "--draft", HELLO, "--mode", "assist"]);
     wait_until(&world, &blocked, "execution.step.blocked").await;
@@ -132,7 +136,10 @@ async fn a_backup_that_is_not_whole_is_refused_and_what_was_under_way_can_be_can
         let refused = restore(&kept, &data, &[]);
         assert_eq!(refused.code, 1, "{}{}", refused.out, refused.err);
         assert!(refused.err.contains(says), "{}", refused.err);
-        assert!(!data.exists(), "nothing is made of such a backup");
+        assert!(
+            !data.exists(),
+            "restoring an invalid backup must not create anything"
+        );
         fs::write(&file, whole).unwrap();
     };
     let flip = |bytes: &mut Vec<u8>| *bytes.last_mut().unwrap() ^= 1;
@@ -151,12 +158,12 @@ async fn a_backup_that_is_not_whole_is_refused_and_what_was_under_way_can_be_can
     let restored = restore(&kept, &data, &["--unfinished", "cancel"]);
     assert_eq!(restored.code, 0, "{}{}", restored.out, restored.err);
     let said = &restored.out;
-    assert!(said.contains("1 of them are cancelled"), "{said}");
+    assert!(said.contains("restored, 1 cancelled"), "{said}");
     let world = World::up_in(place).await;
     wait_until(&world, &blocked, "execution.failed").await;
     let record = world.ask(&["execution", "get", &blocked]);
     assert_eq!(record["execution"]["failure"]["code"], "CANCELLED");
-    // Its runs since the backup may have been done, so it begins anew.
+    // Runs due after the backup may already have happened, so the schedule is recreated.
     let listed = world.ask(&["schedule", "list"]);
     let (before, after) = (&created["schedule"], &listed["items"][0]);
     assert_eq!(before["next"], after["next"]);

@@ -1,4 +1,4 @@
-//! Lists of executions and of open votes, and the live feed of events.
+//! Lists of executions and pending approvals, and the live event feed.
 
 use contracts::facts::Amount;
 use contracts::wording::money;
@@ -20,7 +20,7 @@ fn ids(list: &Value) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn executions_are_found_by_what_is_asked_for() {
+async fn executions_can_be_filtered() {
     let world = World::up().await;
     let hello = [
         "intent",
@@ -83,7 +83,7 @@ async fn executions_are_found_by_what_is_asked_for() {
     }
     let told = world.type_in(&["execution", "list", "--all"]);
     assert!(told.out.contains("2 of 2"), "{}", told.out);
-    assert!(told.out.contains("WAITS FOR"), "{}", told.out);
+    assert!(told.out.contains("WAITING FOR"), "{}", told.out);
     assert!(told.out.contains("MODE"), "{}", told.out);
     for words in [
         ["--status", "sleeping"],
@@ -98,10 +98,14 @@ async fn executions_are_found_by_what_is_asked_for() {
 }
 
 #[tokio::test]
-async fn a_voter_is_shown_what_waits_for_a_vote() {
+async fn an_approver_can_list_pending_approvals() {
     let world = World::up().await;
     let nothing = world.type_in(&["approvals"]);
-    assert!(nothing.out.contains("nothing waits"), "{}", nothing.out);
+    assert!(
+        nothing.out.contains("no pending approvals"),
+        "{}",
+        nothing.out
+    );
     let id = world.submit(&["Hello", "--draft", HELLO, "--mode", "assist"]);
     wait_until(&world, &id, "execution.step.blocked").await;
     let position = world.ask(&["execution", "get", &id])["position"].clone();
@@ -112,7 +116,7 @@ async fn a_voter_is_shown_what_waits_for_a_vote() {
     let told = world.type_in(&["approvals"]);
     assert!(told.out.contains(&id), "{}", told.out);
     assert!(told.out.contains("execution approve"), "{}", told.out);
-    // The requester may not vote, and the list says so.
+    // The requester cannot vote, and the list reports that.
     let own = world.ask(&[&["--as", "submitter"][..], &at_least].concat());
     assert_eq!(own["total"], 0);
     let all = world.ask(&["--as", "submitter", "approvals", "--all"]);
@@ -124,7 +128,7 @@ async fn a_voter_is_shown_what_waits_for_a_vote() {
 }
 
 #[test]
-fn money_is_written_in_the_units_of_its_currency() {
+fn money_is_formatted_in_the_units_of_its_currency() {
     for (minor, currency, written) in [
         (2450, "EUR", "24.50 EUR"),
         (5, "EUR", "0.05 EUR"),
@@ -146,7 +150,7 @@ fn tail(world: &World, name: &str, words: &[&str]) -> Process {
 }
 
 #[tokio::test]
-async fn what_happens_is_followed_through_a_break() {
+async fn events_tail_continues_after_a_projector_restart() {
     let world = World::up().await;
     let follow = tail(
         &world,
@@ -187,7 +191,10 @@ async fn what_happens_is_followed_through_a_break() {
     people.line("execution.completed").await;
     let said = people.output().join("\n");
     assert!(said.contains("intent.received"), "{said}");
-    assert!(!said.contains('\u{1b}'), "no terminal, no colours: {said}");
+    assert!(
+        !said.contains('\u{1b}'),
+        "output must not be colored without a terminal: {said}"
+    );
 
     let unknown = world.type_in(&["events", "tail", "--type", "plan.eaten"]);
     assert_eq!(unknown.code, 1);

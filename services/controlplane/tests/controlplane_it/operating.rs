@@ -1,5 +1,4 @@
-//! Operators at work: many executions at once, what one waits for, incidents, and the state of the
-//! services.
+//! Operator tasks: bulk operations, explaining why an execution is waiting, incidents, and service health.
 
 use contracts::{
     event::Service,
@@ -22,8 +21,8 @@ use crate::{asking::wait_until, world::World};
 const HELLO: &str =
     r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{"message":"hello"}}]}"#;
 
-/// Stores an incident about an execution, as the executor does for a message that it cannot handle, and
-/// returns its id. The execution must have none yet.
+/// Stores an incident for an execution, as the executor does for a message that it cannot handle, and returns its
+/// ID. The execution must not have an incident yet.
 pub async fn raised(world: &World, execution: &str) -> String {
     let context = Context::read(&world.path("context.json")).unwrap();
     let user = Service::Executor.as_str();
@@ -57,7 +56,7 @@ fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
 }
 
 #[tokio::test]
-async fn an_operator_ends_explains_and_resolves() {
+async fn an_operator_can_explain_and_cancel_executions_and_resolve_incidents() {
     let world = World::up().await;
     let mut waiting = Vec::new();
     for words in ["one", "two", "three"] {
@@ -81,20 +80,24 @@ async fn an_operator_ends_explains_and_resolves() {
     let first = &explained["explanation"][0];
     assert_eq!(first["kind"], "approval", "{explained:#}");
     assert_eq!(first["stepId"], "hello");
-    assert!(text(first, "/text").contains("waits for one approval"));
+    assert!(text(first, "/text").contains("has been waiting for one approval"));
     let shown = world.type_in(&["execution", "explain", one]).out;
     assert!(
         shown.contains(&format!("execution approve {one} hello")),
         "{shown}"
     );
 
-    // Filters are shown first, and nobody can be asked here.
+    // Filters require confirmation of the matches, and there is no terminal to prompt on.
     let cancel = ["execution", "cancel", "--text", "t"];
     let counted = world.ask(&[cancel.as_slice(), &["--dry-run"]].concat());
     assert_eq!(counted["total"], 2, "{counted:#}");
     let unasked = world.type_in(&cancel);
     assert_eq!(unasked.code, 2, "{}", unasked.err);
-    assert!(unasked.out.contains("2 executions fit"), "{}", unasked.out);
+    assert!(
+        unasked.out.contains("2 executions matched"),
+        "{}",
+        unasked.out
+    );
     let done = world.ask(&[cancel.as_slice(), &["--yes", "--reason", "over"]].concat());
     let outcomes = done["outcomes"].as_array().unwrap();
     assert_eq!(outcomes.len(), 2);
@@ -102,7 +105,7 @@ async fn an_operator_ends_explains_and_resolves() {
     for id in [two, three] {
         wait_until(&world, id, "execution.failed").await;
     }
-    // One of these has ended, and the other one is paused all the same.
+    // One of these has finished, and the other is still paused by the command.
     let paused = world.type_in(&["execution", "pause", one, two]);
     assert_eq!(paused.code, 1);
     assert!(paused.out.contains("RUN_ENDED"), "{}", paused.out);
@@ -133,7 +136,7 @@ async fn an_operator_ends_explains_and_resolves() {
     assert_eq!(text(&listed, "/items/0/resolvedBy"), "admin");
     assert_eq!(text(&listed, "/items/0/reason"), "repaired");
 
-    // An incident about something else wakes nobody, so nothing comes of its end.
+    // An incident that is not about an execution wakes nothing up, so resolving it has no further effect.
     let other = raised(&world, "shop.refund").await;
     world.ask(&["incident", "resolve", &other]);
 

@@ -22,7 +22,7 @@ fn jwt(issuer: &KeyPair, subject: &KeyPair, mut nats: Value) -> String {
     format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))
 }
 
-/// A `.creds` file for a new user of the account.
+/// Returns a `.creds` file for a new user of the account.
 fn credentials(account: &KeyPair) -> String {
     let user = KeyPair::new_user();
     let claims = json!({ "type": "user", "subs": -1, "data": -1, "payload": -1 });

@@ -1,5 +1,5 @@
-//! Live feeds and inboxes of a workspace, which must receive nothing of another workspace, and the
-//! subjects that its users try at the broker.
+//! Isolation checks for a workspace: its live feeds and inboxes must receive nothing from another workspace, and
+//! the broker must deny its users access to other subjects.
 
 use journal::permissions::{CALLER_INBOX_PREFIX, caller_name};
 use testkit::guest::{Guest, Heard};
@@ -13,16 +13,16 @@ use crate::{
     sides::{Ids, ROLES, Side},
 };
 
-/// The live feeds and inboxes of a workspace: everything that receives without a further request.
+/// The live feeds and inboxes of a workspace: everything that receives data without a further request.
 pub struct Ears {
-    /// Feeds about this workspace, each with its path.
+    /// Feeds for this workspace, each with its path.
     feeds: Vec<(&'static str, watch::Receiver<String>)>,
-    /// Feeds about executions that belong to the other workspace or do not exist. They must stay empty.
+    /// Feeds for executions that belong to the other workspace or do not exist. They must stay empty.
     silent: Vec<watch::Receiver<String>>,
     inboxes: Vec<mpsc::UnboundedReceiver<Heard>>,
 }
 
-/// Opens a live feed, and collects everything that it sends from now on.
+/// Opens a live feed and collects everything that it sends from now on.
 async fn told_by(doors: &Doors, workspace: &str, who: &str, path: &str) -> watch::Receiver<String> {
     let mut response = doors.feed(workspace, who, path).await;
     assert_eq!(response.status(), 200, "{path}");
@@ -53,16 +53,16 @@ impl Ears {
         }
         for (role, _) in ROLES {
             let person = doors.person(workspace, &side.person(role));
-            // The subscription is limited to this workspace's account. Other accounts have answers
-            // under the same subjects.
+            // The subscription is limited to this workspace's account. Other accounts receive responses on the
+            // same subjects.
             let answers = format!("{CALLER_INBOX_PREFIX}.>");
             ears.inboxes.push(person.guest.listen(&answers).await);
         }
         ears
     }
 
-    /// Opens feeds that begin at the start of the log: for an execution of the other workspace, and
-    /// for one that does not exist.
+    /// Opens feeds from the start of the log for an execution of the other workspace and for one that does not
+    /// exist.
     pub async fn listen_to(&mut self, doors: &Doors, side: &Side, theirs: &Ids) {
         for ids in [theirs, &side.nowhere()] {
             let path = format!("/v1/events?after=v1&executionId={}", ids.execution);
@@ -71,18 +71,18 @@ impl Ears {
         }
     }
 
-    /// Waits until each feed has sent something marked, and the first feed also `execution`. Then
+    /// Waits until each feed has sent this workspace's marker, and the first feed has also sent `execution`. Then
     /// checks everything that was received.
     pub async fn heard_nothing_of(&mut self, side: &Side, other: &Side, execution: &str) {
         for (number, (path, feed)) in self.feeds.iter_mut().enumerate() {
-            // Not every execution needs a vote, so only the first feed must name it.
+            // Not every execution needs approval, so only the first feed must mention it.
             let is_told = feed.wait_for(|told| {
                 told.contains(side.marker) && (number > 0 || told.contains(execution))
             });
             let waited = timeout(PATIENCE, is_told).await;
             assert!(
                 waited.is_ok_and(|told| told.is_ok()),
-                "{path} does not tell of the last"
+                "{path} did not report the last execution"
             );
         }
         let (theirs, own) = (other.executions.borrow(), side.executions.borrow());
@@ -94,7 +94,10 @@ impl Ears {
         let feed = self.feeds[0].1.borrow();
         assert!(feed.contains("data:"), "{}", *feed);
         let told = own.iter().filter(|ids| feed.contains(&ids.execution));
-        assert!(told.count() > own.len() / 2, "the feed tells of too little");
+        assert!(
+            told.count() > own.len() / 2,
+            "the feed reported too few executions"
+        );
         for feed in &self.silent {
             let feed = feed.borrow();
             assert!(!feed.contains("data:"), "{}", *feed);
@@ -114,13 +117,16 @@ impl Ears {
                 answers += 1;
             }
         }
-        assert!(answers > 10, "only {answers} answers came to the inboxes");
+        assert!(
+            answers > 10,
+            "the inboxes received only {answers} responses"
+        );
         let marked = side.marked.borrow();
         assert!(marked.contains("an inbox on NATS"), "{marked:#?}");
     }
 }
 
-/// Checks that the broker refuses every user of a workspace what belongs to the other workspace.
+/// Checks that the broker denies every user of a workspace access to the other workspace's subjects.
 pub async fn is_refused_by_the_broker(doors: &Doors, side: &Side, other: &Side) {
     let (their, them) = (other.workspace, other.person("submitter"));
     for (role, _) in ROLES {
@@ -129,7 +135,7 @@ pub async fn is_refused_by_the_broker(doors: &Doors, side: &Side, other: &Side) 
         let user = caller_name(&person.workspace, &person.id);
         let mut guest = doors.guest(&user, CALLER_INBOX_PREFIX).await;
         tries_what_is_anothers(&mut guest, &user, their, &them).await;
-        // The user's name in its own workspace gives it no rights in the other one.
+        // A user's name in its own workspace grants no permissions in the other one.
         for subject in [
             format!("cp.api.{their}.{me}.execution.list"),
             format!("cp.inbox.{their}.{me}"),
@@ -159,7 +165,7 @@ pub async fn tries_what_is_anothers(guest: &mut Guest, user: &str, their: &str, 
     ] {
         assert!(
             !guest.may_subscribe(&subject).await,
-            "{user} may hear {subject}"
+            "{user} can subscribe to {subject}"
         );
     }
     for subject in [
@@ -176,7 +182,7 @@ pub async fn tries_what_is_anothers(guest: &mut Guest, user: &str, their: &str, 
     ] {
         assert!(
             !guest.may_publish(&subject).await,
-            "{user} may say {subject}"
+            "{user} can publish to {subject}"
         );
     }
 }

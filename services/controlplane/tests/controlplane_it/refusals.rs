@@ -1,4 +1,4 @@
-//! A request for each operation that is refused and changes nothing.
+//! For each operation, a request that is rejected and changes nothing.
 
 use contracts::{problem::Code, registry::OperationName};
 use serde_json::json;
@@ -10,8 +10,8 @@ use crate::{
     stage::{installation, manifest},
 };
 
-/// A request that is refused and changes nothing, and the expected code.
-#[expect(clippy::too_many_lines, reason = "each operation has its row")]
+/// Returns a request that is rejected and changes nothing, and the expected error code.
+#[expect(clippy::too_many_lines, reason = "one match arm per operation")]
 pub fn refused(shown: &Shown, operation: OperationName) -> (Request, Code) {
     let run = format!("{NOBODY}:1");
     let execution = shown.blocked.execution.as_str();
