@@ -1,5 +1,5 @@
-//! The page of example plans says what really comes of each: the deciders of all services judge and
-//! run them, with the shipped policy.
+//! Generates the results on the policy examples page by running each plan through the deciders of all services,
+//! with the default policy.
 
 use std::fmt::Write as _;
 
@@ -21,7 +21,7 @@ use crate::{
 
 const PAGE: &str = include_str!("../../../docs/reference/policy-examples.md");
 
-/// A skill with an action of each kind.
+/// Returns a skill with one action of each kind.
 fn shop() -> SkillManifest {
     let money = json!({
         "type": "object",
@@ -72,7 +72,7 @@ fn shop() -> SkillManifest {
     }))
 }
 
-/// An example as it is written: what is asked, a plan, and what the workers answer.
+/// An example from the page: the intent's text, a draft, and the workers' responses.
 #[derive(Default)]
 struct Example {
     text: Option<String>,
@@ -95,7 +95,7 @@ async fn outcome(number: u128, example: &Example) -> String {
         };
     }
     world.rest(id, worker.clone()).await;
-    // A person agrees to everything, so that the plan goes on.
+    // Approve every step so that the plan continues.
     loop {
         let state = world.execution(id).await;
         let record = record(state.known().unwrap());
@@ -114,13 +114,13 @@ async fn outcome(number: u128, example: &Example) -> String {
     }
 }
 
-/// Writes the result of a plan: its faults, or a line for each step.
+/// Formats the result of a plan: its findings, or one line per step.
 fn told(record: &ExecutionRecord) -> String {
     let mut text = String::new();
     for found in record.findings.iter().flatten() {
         writeln!(
             text,
-            "refused: {} {}: {}",
+            "rejected: {} {}: {}",
             found.code, found.path, found.message
         )
         .unwrap();
@@ -128,24 +128,24 @@ fn told(record: &ExecutionRecord) -> String {
     for step in record.steps.iter().flatten() {
         let id = &step.id;
         if let Some(why) = &step.skipped_because {
-            writeln!(text, "{id}: is skipped, {why}").unwrap();
+            writeln!(text, "{id}: skipped, {why}").unwrap();
             continue;
         }
         if step.undoes.is_some() && step.status == StepStatus::Skipped {
-            writeln!(text, "{id}: has nothing to undo").unwrap();
+            writeln!(text, "{id}: nothing to compensate").unwrap();
             continue;
         }
         let verdict = match step.verdict {
-            Some(Verdict::Autonomous) => "runs by itself",
-            Some(Verdict::Assist) => "needs a person",
-            Some(Verdict::Blocked) | None => "is refused",
+            Some(Verdict::Autonomous) => "runs automatically",
+            Some(Verdict::Assist) => "requires approval",
+            Some(Verdict::Blocked) | None => "denied",
         };
         let tier = step.tier.map_or("", |tier| tier.as_str());
         let reasons = step.reasons.iter().flatten();
         let reasons: Vec<&str> = reasons.map(String::as_str).collect();
         writeln!(text, "{id}: {verdict}, risk {tier}: {}", reasons.join("; ")).unwrap();
         if step.status == StepStatus::Compensated {
-            writeln!(text, "{id}: was done, and is undone").unwrap();
+            writeln!(text, "{id}: completed, then compensated").unwrap();
         }
         if step.status == StepStatus::Failed {
             let code = step.error_code.as_deref();
@@ -157,7 +157,7 @@ fn told(record: &ExecutionRecord) -> String {
 }
 
 #[tokio::test]
-async fn the_page_of_examples_says_what_comes_of_each() {
+async fn the_policy_examples_page_shows_the_actual_results() {
     let mut page = String::new();
     let mut example = Example::default();
     let mut count = 0;

@@ -1,4 +1,4 @@
-//! Logs that released versions wrote. Each decision is derived as it was then, whatever the rules say today.
+//! Logs written by released versions. Each decision is re-derived under the rules version that recorded it.
 
 use replay::{Selection, Source, report::Summary};
 
@@ -20,22 +20,23 @@ async fn replayed(log: &str) -> Summary {
 }
 
 #[tokio::test]
-async fn an_ordinary_day_is_derived_as_it_was() {
+async fn a_typical_log_replays_without_differences() {
     let summary = replayed(include_str!("released/a22c233.jsonl")).await;
     is_clean(summary);
     assert_eq!((summary.executions, summary.events), (11, 94));
 }
 
-/// Payments that got no answer, workers that were away, a dead executor, cancels and retries: cases
-/// that later rules decide differently.
+/// Covers cases that later rules decide differently: payments without a response, unavailable workers, an executor
+/// crash, cancellations and retries.
 #[tokio::test]
-async fn a_hard_day_is_derived_as_it_was() {
+async fn a_log_with_failures_replays_without_differences() {
     let summary = replayed(include_str!("released/a22c233-hard.jsonl")).await;
     is_clean(summary);
     assert_eq!((summary.executions, summary.events), (7, 110));
 }
 
-/// Conditions, lists, compensation, signals, a correction, a budget, a hold and a schedule under rules 2.
+/// Covers conditions, lists, compensation, signals, a correction, a budget, a hold and a schedule under rules
+/// version 2.
 #[tokio::test]
 async fn a_log_of_rules_2_replays_without_differences() {
     let summary = replayed(include_str!("released/77b665e.jsonl")).await;

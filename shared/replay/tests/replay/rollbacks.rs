@@ -1,4 +1,4 @@
-//! A saga can always be finished.
+//! Rollbacks: a saga can always be finished.
 
 use contracts::events::intake::Resolution;
 use domain::execution::intake::Rejection;
@@ -13,7 +13,7 @@ fn booking() -> Value {
     json!({ "id": "book", "uses": "shop/note", "with": {}, "compensate": { "uses": "shop/note", "with": {} } })
 }
 
-/// A booking whose payment has an unknown outcome.
+/// Runs a booking whose payment has an unknown outcome.
 async fn in_doubt() -> Shop {
     let steps = json!([booking(), { "id": "pay", "uses": "shop/charge", "needs": ["book"], "with": eur(4200) }]);
     let shop = Shop::open(
@@ -28,7 +28,7 @@ async fn in_doubt() -> Shop {
     shop
 }
 
-/// A booking after which a step fails.
+/// Runs a booking followed by a step that fails.
 async fn failing(worker: Worker) -> Shop {
     let steps =
         json!([booking(), { "id": "ship", "uses": "shop/note", "needs": ["book"], "with": {} }]);
@@ -56,7 +56,7 @@ async fn a_resolution_decides_between_resuming_and_rolling_back() {
 }
 
 #[tokio::test]
-async fn a_payment_that_happened_after_all_keeps_a_partial_rollback_under_approval() {
+async fn a_partial_rollback_still_requires_approval_if_the_payment_succeeded() {
     let steps = json!([
         booking(),
         { "id": "seat", "uses": "shop/note", "needs": ["book"], "with": {}, "compensate": { "uses": "shop/note", "with": {} } },
@@ -72,7 +72,7 @@ async fn a_payment_that_happened_after_all_keeps_a_partial_rollback_under_approv
 }
 
 #[tokio::test]
-async fn a_rejected_compensation_is_no_incident_and_is_asked_for_again() {
+async fn a_rejected_compensation_raises_no_incident_and_requires_approval_again() {
     let mut shop = in_doubt().await;
     shop.reject("book-undo", "grace").await;
     assert!(incidents(&shop).await.is_empty());
@@ -136,7 +136,7 @@ async fn a_refund_with_an_unknown_outcome_is_repeated_only_after_confirmation() 
 }
 
 #[tokio::test]
-async fn a_compensation_whose_inputs_cannot_be_bound_gets_others() {
+async fn a_compensation_with_unresolvable_inputs_can_be_retried_with_new_ones() {
     let refund = json!({ "uses": "shop/refund", "with": eur(json!({ "$from": "/steps/pay/output/absent" })) });
     let steps = json!([
         { "id": "pay", "uses": "shop/charge", "with": eur(4200), "compensate": refund },
@@ -144,7 +144,7 @@ async fn a_compensation_whose_inputs_cannot_be_bound_gets_others() {
     ]);
     let worker = completing(&["pay", "pay-undo"]).fails("ship", "GONE", false);
     let mut shop = Shop::open(OPEN, json!({}), steps, worker).await;
-    assert!(incidents(&shop).await[0].contains("cannot be bound"));
+    assert!(incidents(&shop).await[0].contains("cannot resolve the inputs"));
     shop.retry(Some("pay-undo"), json!({ "pay-undo": eur(4200) }))
         .await
         .unwrap();
@@ -242,12 +242,12 @@ async fn advice_on_an_incomplete_rollback_refers_only_to_its_compensations() {
         advice,
         [(
             "book-undo",
-            "Step `book-undo` did not reverse `book` when it was due: DOWN."
+            "Step `book-undo` did not reverse `book` during the rollback: DOWN."
         )]
     );
 }
 
-/// A payment with a refund, followed by a step that fails.
+/// Returns a payment that is compensated by a refund, followed by a step that fails.
 fn refundable() -> Value {
     json!([
         { "id": "pay", "uses": "shop/charge", "with": eur(4200), "compensate": { "uses": "shop/refund", "with": eur(4200) } },
@@ -261,7 +261,7 @@ fn paying_slowly() -> Worker {
 }
 
 #[tokio::test]
-async fn policy_names_the_approvers_of_a_compensation_that_it_would_allow() {
+async fn an_otherwise_allowed_compensation_uses_the_approvers_from_policy() {
     let policy = r#"@id("all") @approvers("principal:grace, principal:heidi") @quorum("2")
         permit (principal, action, resource);"#;
     let mut shop = Shop::open(policy, json!({}), refundable(), paying_slowly()).await;
@@ -328,13 +328,13 @@ async fn a_refund_with_an_unknown_outcome_is_never_reported_as_missing() {
     let shop = Shop::open(OPEN, json!({}), refundable(), worker.times_out("pay-undo")).await;
     assert!(incidents(&shop).await[0].contains("may have reversed"));
     for item in domain::record::explained::of(&shop.record().await) {
-        assert!(!item.text.contains("not undone"), "{}", item.text);
+        assert!(!item.text.contains("not compensated"), "{}", item.text);
         assert!(!item.text.contains("did not reverse"), "{}", item.text);
     }
 }
 
 #[tokio::test]
-async fn a_correction_that_feeds_a_payment_puts_its_refund_under_approval() {
+async fn correcting_the_source_of_a_payment_makes_its_refund_require_approval() {
     let steps = json!([
         { "id": "first", "uses": "shop/charge", "with": eur(9000) },
         { "id": "pay", "uses": "shop/note", "with": { "minor": { "$from": "/steps/first/output/minor" } },
@@ -346,7 +346,10 @@ async fn a_correction_that_feeds_a_payment_puts_its_refund_under_approval() {
     let mut shop = Shop::open(CHARGES_APPROVED, json!({}), steps, worker).await;
     shop.correct("first", "grace", eur(4500)).await;
     let reason = shop.step("first").await.approval.unwrap().reason;
-    assert!(reason.contains("also affects step `pay`;"), "{reason}");
+    assert!(
+        reason.contains("also affects step `pay` through this step's output;"),
+        "{reason}"
+    );
     shop.approve("first", "heidi").await.unwrap();
     let reason = shop.step("pay-undo").await.approval.unwrap().reason;
     assert!(
@@ -389,7 +392,7 @@ async fn an_earlier_payment_is_refunded_if_its_repetition_fails() {
     shop.assert_replays().await;
 }
 
-/// A payment of a quoted amount, which is declined.
+/// Runs a payment of a quoted amount, which is declined.
 async fn quoted(policy: &str) -> Shop {
     let steps = json!([
         { "id": "quote", "uses": "shop/look", "with": {} },
@@ -458,7 +461,7 @@ async fn advice_warns_that_a_plain_retry_resumes_the_plan_only_if_it_does() {
         let explained = domain::record::explained::of(&shop.record().await);
         let mut advice = explained.into_iter().filter_map(|it| it.next);
         assert_eq!(
-            advice.any(|it| it.contains("names no step resumes the plan")),
+            advice.any(|it| it.contains("does not specify a step resumes the plan")),
             resumes
         );
     }
@@ -523,7 +526,7 @@ async fn a_compensation_that_lacked_an_output_runs_once_it_is_supplied() {
 }
 
 #[tokio::test]
-async fn a_retry_that_is_half_stored_raises_no_incident() {
+async fn a_partially_stored_retry_raises_no_incident() {
     let policy = r#"@id("all") permit (principal, action, resource);
         @id("refunds") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/refund");"#;
     let worker = completing(&["pay"]).fails("ship", "GONE", false);
@@ -539,7 +542,7 @@ async fn a_retry_that_is_half_stored_raises_no_incident() {
     assert_eq!(incidents(&shop).await, [""; 0]);
 }
 
-/// A booking and a payment whose compensations were rejected.
+/// Runs a booking and a payment, and rejects both compensations.
 async fn left_in_effect(when: &str) -> Shop {
     let mut steps = refundable();
     steps[0]["needs"] = json!(["book"]);
@@ -601,7 +604,7 @@ async fn a_completed_execution_reports_a_payment_that_its_retry_skipped() {
 }
 
 #[tokio::test]
-async fn a_repetition_with_an_unknown_outcome_is_not_settled_by_refunding_the_first_payment() {
+async fn refunding_the_first_payment_does_not_settle_a_repeat_with_unknown_outcome() {
     let mut steps = refundable();
     steps[0]["compensate"]["with"] = eur(json!({ "$from": "/steps/pay/output/minor" }));
     let policy = r#"@id("all") permit (principal, action, resource);
@@ -620,7 +623,7 @@ async fn a_repetition_with_an_unknown_outcome_is_not_settled_by_refunding_the_fi
 }
 
 #[tokio::test]
-async fn the_approval_of_a_compensation_lapses_when_another_step_turns_out_to_be_done() {
+async fn a_compensation_loses_its_approval_when_another_step_is_resolved_as_done() {
     for (resolution, expected) in [
         (Resolution::Done, "stopping blocked"),
         (Resolution::NotDone, "failed completed"),
@@ -637,7 +640,7 @@ async fn the_approval_of_a_compensation_lapses_when_another_step_turns_out_to_be
 }
 
 #[tokio::test]
-async fn advice_after_refunding_a_repeated_payment_does_not_invite_a_third() {
+async fn advice_after_refunding_a_repeated_payment_warns_against_a_third() {
     let mut shop = Shop::open(
         OPEN,
         json!({}),

@@ -27,7 +27,8 @@ fn id() -> ScheduleId {
     "hourly".parse().unwrap()
 }
 
-/// A run that ends, one that is left out for it, and the end of the schedule.
+/// Produces a run that completes, a run that is skipped because it overlaps the first, and the disabling of the
+/// schedule.
 pub async fn all(world: &mut World) {
     let now = world.in_ms(0);
     let wanted = ScheduleCreated {
@@ -71,7 +72,7 @@ pub async fn all(world: &mut World) {
     store(world, &aggregate, state, events, None, now).await;
 }
 
-/// Submits the run of a time, as intake does.
+/// Submits the run scheduled for `at`, as intake does.
 async fn submit(
     world: &mut World,
     wanted: &ScheduleCreated,

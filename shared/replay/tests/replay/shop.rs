@@ -22,9 +22,9 @@ use crate::{
     world::{World, actor, step},
 };
 
-/// Everything runs without approval.
+/// A policy under which every step runs without approval.
 pub const OPEN: &str = r#"@id("all") permit (principal, action, resource);"#;
-/// Charges require approval.
+/// A policy under which charges require approval.
 pub const CHARGES_APPROVED: &str = r#"@id("all") permit (principal, action, resource);
 @id("charges") forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/charge");"#;
 
@@ -39,13 +39,13 @@ pub fn user(name: &str) -> Actor {
     )
 }
 
-/// A worker that completes these steps.
+/// Returns a worker that completes these steps.
 pub fn completing(steps: &[&str]) -> Worker {
     let answers = |worker: Worker, step: &&str| worker.answers(step, json!({ "minor": 500 }));
     steps.iter().fold(Worker::idle(), answers)
 }
 
-/// One execution, and the worker that serves it.
+/// An execution and its worker.
 pub struct Shop {
     pub world: World,
     pub id: ExecutionId,
@@ -93,7 +93,7 @@ impl Shop {
         steps.into_iter().find(|it| it.id.as_str() == id).unwrap()
     }
 
-    /// The status of the execution, followed by those of these steps.
+    /// Returns the status of the execution, followed by the statuses of these steps.
     pub async fn statuses(&self, ids: &[&str]) -> String {
         let mut all = vec![self.record().await.status.as_str()];
         for id in ids {
@@ -178,7 +178,7 @@ impl Shop {
         };
         self.request(|known, now| intake::resolve(known, &answer, &catalogue, now))
             .await?;
-        // The services may be faster than the second half of the request.
+        // The services may react before the second half of the request is stored.
         self.rest().await;
         self.request(|known, now| intake::go_on(known, run, &answer.by, "checked", now))
             .await?;
@@ -191,7 +191,7 @@ impl Shop {
         self.retry_confirming(from, from, inputs).await
     }
 
-    /// `confirmed` lists steps, separated by spaces.
+    /// Retries as `olga`. `confirmed` is a space-separated list of steps.
     pub async fn retry_confirming(
         &mut self,
         from: Option<&str>,

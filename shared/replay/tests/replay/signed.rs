@@ -1,5 +1,5 @@
-//! Faults that replay finds only with a signed checkpoint, and single executions that are replayed
-//! from their evidence, without the rest of the log.
+//! Tampering that replay detects only with a signed checkpoint, and replay of a single execution from its evidence,
+//! without the rest of the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ use crate::{
     world::{World, workspace},
 };
 
-/// A checkpoint for everything in a log.
+/// Returns a checkpoint that covers the whole log.
 fn checkpoint(copy: &Copy) -> Checkpoint {
     let streams = StreamCount::try_new(copy.header.streams).unwrap().streams();
     let trees = streams
@@ -30,7 +30,11 @@ fn checkpoint(copy: &Copy) -> Checkpoint {
     for line in &copy.lines {
         let entry = line.clone().entry().unwrap();
         let hash = entry.recorded.unwrap().hash;
-        assert_eq!(entry.raw.hash(), hash, "whatever it says, it is found");
+        assert_eq!(
+            entry.raw.hash(),
+            hash,
+            "the raw and the decoded event must have the same hash"
+        );
         trees.entry(entry.position.stream).or_default().add(&hash);
     }
     let trees = trees.into_iter().map(|(stream, growing)| {
@@ -70,7 +74,7 @@ async fn only_the_checkpoint_shows(copy: &Copy, signed: &Checkpoint) -> String {
 }
 
 #[tokio::test]
-async fn a_log_holds_what_was_signed_for_and_may_have_grown() {
+async fn a_log_matches_its_checkpoint_even_after_it_has_grown() {
     let mut world = World::new(4).await;
     cases::echo(&mut world, 1).await;
     let signed = checkpoint(&Copy::of(&world.journal).await);
@@ -83,26 +87,26 @@ async fn a_log_holds_what_was_signed_for_and_may_have_grown() {
 }
 
 #[tokio::test]
-async fn a_tail_that_was_cut_off_and_a_log_that_was_forged_whole() {
+async fn a_checkpoint_detects_a_truncated_log_and_a_completely_forged_log() {
     let mut world = World::new(1).await;
     cases::echo(&mut world, 1).await;
     let before = Copy::of(&world.journal).await;
     cases::echo(&mut world, 2).await;
     let signed = checkpoint(&Copy::of(&world.journal).await);
     let why = only_the_checkpoint_shows(&before, &signed).await;
-    assert!(why.contains("of the"), "{why}");
+    assert!(why.contains("contains only"), "{why}");
 
     let mut other = World::new(1).await;
     cases::echo(&mut other, 3).await;
     cases::echo(&mut other, 2).await;
     let forged = Copy::of(&other.journal).await;
     let why = only_the_checkpoint_shows(&forged, &signed).await;
-    assert!(why.contains("are not those that were signed for"), "{why}");
+    assert!(why.contains("do not match the checkpoint"), "{why}");
 }
 
-/// The signer of evidence claims that it is complete. The log can disprove the claim.
+/// The signer claims that the evidence is complete. The log can disprove that claim.
 #[tokio::test]
-async fn what_was_left_out_of_evidence_shows_in_the_log() {
+async fn the_log_reveals_events_omitted_from_evidence() {
     let mut world = World::new(1).await;
     let id = cases::refund(&mut world, "a").await;
     cases::echo(&mut world, 1).await;
@@ -123,7 +127,7 @@ async fn what_was_left_out_of_evidence_shows_in_the_log() {
     };
     let all = held_to(&hashes).await;
     assert_eq!(all.exit_code(), 0, "{all}");
-    // The test leaves out the last event of the catalogue, and then the end of the execution.
+    // Omit the last catalog event, and then the execution's final event.
     let catalogue = copy.header.positions.get(StreamId::Catalogue);
     for index in [usize::try_from(catalogue).unwrap() - 1, hashes.len() - 1] {
         let mut some = hashes.clone();
@@ -131,14 +135,16 @@ async fn what_was_left_out_of_evidence_shows_in_the_log() {
         let report = held_to(&some).await;
         assert_eq!(report.differences.len(), 1, "{report}");
         let why = &report.differences[0].message;
-        assert!(why.contains("were shown as all the evidence"), "{why}");
+        assert!(
+            why.contains("events as complete, and the log contains"),
+            "{why}"
+        );
     }
 }
 
-/// Evidence leaves out the events of other workspaces in the catalogue, although the decisions were
-/// made at later positions.
+/// Evidence omits the catalog events of other workspaces, although the decisions refer to later catalog positions.
 #[tokio::test]
-async fn an_execution_is_decided_again_from_what_is_shown_of_its_log() {
+async fn an_execution_is_replayed_from_its_evidence_alone() {
     let mut world = World::new(4).await;
     world.activate_in("other".parse().unwrap(), bundle()).await;
     let refund = cases::refund(&mut world, "a").await;

@@ -1,4 +1,4 @@
-//! Sources of a log, and files that are not logs.
+//! Replay sources, and files that are not valid exports.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,7 +20,7 @@ async fn replayed(text: &str) -> Result<Report, ReplayError> {
 }
 
 #[tokio::test]
-async fn a_file_says_the_same_as_the_log_that_it_was_written_from() {
+async fn an_export_yields_the_same_report_as_its_log() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
 
@@ -33,7 +33,7 @@ async fn a_file_says_the_same_as_the_log_that_it_was_written_from() {
 }
 
 #[tokio::test]
-async fn the_catalogue_stands_first_and_every_message_once() {
+async fn an_export_starts_with_the_catalog_and_contains_each_message_once() {
     let mut world = World::new(4).await;
     cases::all(&mut world).await;
     let copy = Copy::of(&world.journal).await;
@@ -63,7 +63,7 @@ async fn the_catalogue_stands_first_and_every_message_once() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_no_export_is_refused() {
+async fn a_file_that_is_not_an_export_is_rejected() {
     for text in [
         "",
         "\n",
@@ -81,7 +81,7 @@ async fn a_file_that_is_no_export_is_refused() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_cut_off_is_refused() {
+async fn a_truncated_file_is_rejected() {
     let mut world = World::new(1).await;
     cases::echo(&mut world, 1).await;
     let mut copy = Copy::of(&world.journal).await;
@@ -102,7 +102,7 @@ async fn a_file_that_is_cut_off_is_refused() {
 }
 
 #[tokio::test]
-async fn lines_out_of_order_are_refused() {
+async fn lines_out_of_order_are_rejected() {
     let mut world = World::new(1).await;
     cases::echo(&mut world, 1).await;
     let copy = Copy::of(&world.journal).await;
@@ -123,7 +123,7 @@ async fn lines_out_of_order_are_refused() {
 }
 
 #[tokio::test]
-async fn an_unknown_execution_is_not_found_also_in_another_workspace() {
+async fn an_unknown_execution_or_one_in_another_workspace_is_not_found() {
     let mut world = World::new(1).await;
     let id = cases::echo(&mut world, 1).await;
     for (workspace, execution) in [
@@ -146,9 +146,9 @@ async fn an_unknown_execution_is_not_found_also_in_another_workspace() {
     }
 }
 
-/// A message that cannot be read is named, also when replay reads the log itself.
+/// An unreadable message is also reported when replay reads the live log.
 #[tokio::test]
-async fn a_message_that_is_no_event_is_named() {
+async fn a_message_that_is_not_an_event_is_reported() {
     let mut world = World::new(1).await;
     let id = cases::echo(&mut world, 1).await;
     let aggregate = AggregateId::execution(workspace(), id);
@@ -184,7 +184,7 @@ async fn a_message_that_is_no_event_is_named() {
 }
 
 #[tokio::test]
-async fn incidents_stand_beside_their_execution() {
+async fn incidents_are_replayed_with_their_execution() {
     let mut world = World::new(4).await;
     let id = cases::echo(&mut world, 1).await;
     let incident = host::incident::Incident {

@@ -1,4 +1,4 @@
-//! Changes every single value of a history on its own, and seals the history again.
+//! Modifies each value of a history, one at a time, and reseals the history.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::{
     world::{World, workspace},
 };
 
-/// Texts that are valid as ids, times or values of enumerations.
+/// Strings that are valid IDs, timestamps or enum values.
 const WORDS: [&str; 23] = [
     "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192",
     "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708192:1",
@@ -40,8 +40,8 @@ const WORDS: [&str; 23] = [
     "intent",
 ];
 
-/// Values that only their sender knows. The deciders accept any value here, so replay cannot notice
-/// a change. A path after `-` means that the value was left out.
+/// Values that only their sender knows. The deciders accept any value here, so replay cannot detect a change. A `-`
+/// before a path means that the value was removed.
 const FREE: [&str; 10] = [
     "execution.approved -/inputsDigest",
     "execution.approved -/note",
@@ -55,9 +55,9 @@ const FREE: [&str; 10] = [
     "execution.step.started /tokenHash",
 ];
 
-/// Changes every value in an execution of its own, and replays all executions together.
+/// Modifies each value in a separate execution, then replays all executions together.
 #[tokio::test]
-async fn no_value_can_be_changed_but_those_that_only_their_sender_knows() {
+async fn every_modified_value_is_detected_unless_only_its_sender_knows_it() {
     let mut world = World::new(1).await;
     let mut ids = vec![cases::refund(&mut world, "0").await];
     let values = values(&mut Copy::of(&world.journal).await, &aggregate(ids[0]));
@@ -100,7 +100,7 @@ fn aggregate(id: contracts::ids::ExecutionId) -> AggregateId {
     AggregateId::execution(workspace(), id)
 }
 
-/// A value somewhere in a history.
+/// The location of a value in a history.
 struct Place {
     version: u64,
     event: String,
@@ -147,7 +147,7 @@ fn leaves(path: &str, value: &Value, paths: &mut Vec<String>) {
     }
 }
 
-/// The event with another value at `path`, or `None` if no other value is readable.
+/// Returns the event with a different value at `path`, or `None` if no other value can be decoded.
 fn changed(event: &Event, path: &str) -> Option<Event> {
     let json = event.to_json().unwrap();
     if let Some(path) = path.strip_prefix('-') {
@@ -178,8 +178,8 @@ fn others(value: &Value) -> Vec<Value> {
     match value {
         Value::Bool(value) => vec![json!(!value)],
         Value::Number(number) => vec![json!(number.as_i64().unwrap() + 1)],
-        // The first candidate fits wherever any text is valid. The others fit types that accept
-        // only some texts.
+        // The first candidate works wherever any string is valid. The others are for types that restrict their
+        // strings.
         Value::String(text) => [format!("{text}x"), text.replacen('@', "@2", 1)]
             .into_iter()
             .chain(["0".repeat(64)])

@@ -1,5 +1,5 @@
-//! Every change is made to a copy twice: once as it is, and once with every later event chained
-//! anew. The chain names the first change. Only deriving the decisions again names the second.
+//! Each modification is replayed twice: once as it is, and once with the hash chain recomputed. The hash chain
+//! detects the first case. Only re-deriving the decisions detects the second.
 
 use std::sync::Arc;
 
@@ -41,8 +41,8 @@ impl Case {
         }
     }
 
-    /// Checks that replay finds a change. `what` and `by` say how it must name the change after the
-    /// events are chained anew.
+    /// Checks that replay detects a modification. `what` and `by` specify how it must be reported once the hash
+    /// chain has been recomputed.
     async fn check(
         &self,
         aggregate: &AggregateId,
@@ -88,7 +88,7 @@ fn of(report: &Report, is: impl Fn(&Difference) -> bool) -> Vec<&Difference> {
 }
 
 #[tokio::test]
-async fn a_changed_verdict() {
+async fn a_modified_verdict_is_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| event["verdict"] = json!("autonomous");
     let path = "/verdict";
@@ -113,7 +113,7 @@ async fn a_changed_verdict() {
 }
 
 #[tokio::test]
-async fn a_changed_fact() {
+async fn a_modified_fact_is_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| event["facts"]["steps"]["refund"]["effect"] = json!("read");
     let path = "/facts/steps/refund/effect";
@@ -138,7 +138,7 @@ async fn a_changed_fact() {
 }
 
 #[tokio::test]
-async fn a_changed_plan() {
+async fn a_modified_plan_is_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| event["plan"]["steps"][0]["with"]["orderId"] = json!("A-1");
     let path = "/plan/steps/0/with/orderId";
@@ -153,7 +153,7 @@ async fn a_changed_plan() {
 }
 
 #[tokio::test]
-async fn a_changed_hash() {
+async fn a_modified_hash_is_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| event["deterministicHash"] = json!("0".repeat(64));
     let path = "/deterministicHash";
@@ -167,10 +167,10 @@ async fn a_changed_hash() {
     .await;
 }
 
-/// The vote is given to people who may not vote. If it were given to someone who may, only the real
-/// voter could tell.
+/// The vote is attributed to principals who may not vote. If it were attributed to an eligible approver, only the
+/// real voter would notice.
 #[tokio::test]
-async fn a_changed_approver() {
+async fn a_modified_approver_is_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| event["by"]["id"] = json!("ada");
     let code = "REQUESTER_CANNOT_APPROVE";
@@ -196,7 +196,7 @@ async fn a_changed_approver() {
 }
 
 #[tokio::test]
-async fn a_vote_after_its_time_and_a_vote_on_another_plan() {
+async fn a_late_vote_and_a_vote_on_another_plan_are_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| event["planHash"] = json!("0".repeat(64));
     let code = "PLAN_HASH_MISMATCH";
@@ -221,7 +221,7 @@ async fn a_vote_after_its_time_and_a_vote_on_another_plan() {
 }
 
 #[tokio::test]
-async fn a_changed_idempotency_key() {
+async fn a_modified_idempotency_key_is_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| event["idempotencyKey"] = json!("0".repeat(64));
     let path = "/idempotencyKey";
@@ -236,7 +236,7 @@ async fn a_changed_idempotency_key() {
 }
 
 #[tokio::test]
-async fn a_changed_byte_of_a_policy_bundle() {
+async fn a_modified_byte_in_a_policy_bundle_is_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| {
         let policy = &mut event["bundle"]["policies"]["reads.cedar"];
@@ -248,7 +248,7 @@ async fn a_changed_byte_of_a_policy_bundle() {
 }
 
 #[tokio::test]
-async fn a_changed_submit_and_a_changed_output() {
+async fn a_modified_submission_and_a_modified_output_are_detected() {
     let case = Case::new().await;
     let change = |event: &mut Value| event["text"] = json!("please refund order A-1");
     let path = "/requestDigest";
@@ -273,7 +273,7 @@ async fn a_changed_submit_and_a_changed_output() {
 }
 
 #[tokio::test]
-async fn a_bundle_under_another_hash_is_not_the_one_that_verdicts_were_given_by() {
+async fn a_substituted_bundle_does_not_match_the_recorded_verdicts() {
     let mut case = Case::new().await;
     let bundle = contracts::bundle::Bundle::default();
     let hash = json!(bundle.hash().unwrap());
@@ -301,9 +301,9 @@ async fn a_bundle_under_another_hash_is_not_the_one_that_verdicts_were_given_by(
     assert_eq!(verdicts.len(), 2, "{report}");
 }
 
-/// A history that takes another course from some event on, with every event sealed correctly.
+/// The history diverges at one event, and every event is sealed correctly.
 #[tokio::test]
-async fn a_vote_that_was_made_up() {
+async fn a_forged_vote_is_detected() {
     let case = Case::new().await;
     let mut copy = case.copy.clone();
     let approved = copy
@@ -353,19 +353,19 @@ async fn a_vote_that_was_made_up() {
 }
 
 #[tokio::test]
-async fn decisions_of_other_rules_are_listed_and_not_derived() {
+async fn decisions_under_unsupported_versions_are_listed_and_not_rederived() {
     type Change = fn(&mut Value);
     let case = Case::new().await;
     let changes: [(EventName, Change, &str); 3] = [
         (
             EventName::StepStarted,
             |event| event["rules"] = json!(0),
-            "rules 0",
+            "rules version 0",
         ),
         (
             EventName::PlanCompiled,
             |event| event["compilerVersion"] = json!(7),
-            "compiler 7",
+            "compiler version 7",
         ),
         (
             EventName::PlanVerified,
@@ -387,7 +387,7 @@ async fn decisions_of_other_rules_are_listed_and_not_derived() {
 }
 
 #[tokio::test]
-async fn an_event_of_a_newer_binary_is_listed_with_what_follows_it() {
+async fn an_event_from_a_newer_binary_is_listed_with_its_successors() {
     let case = Case::new().await;
     let mut copy = case.copy.clone();
     let line = copy.line(&case.refund, EventName::StepJudged);
@@ -408,7 +408,7 @@ async fn an_event_of_a_newer_binary_is_listed_with_what_follows_it() {
 }
 
 #[tokio::test]
-async fn an_event_that_is_left_out_or_put_after_the_end() {
+async fn a_removed_event_and_an_event_after_the_final_one_are_detected() {
     let case = Case::new().await;
     let mut copy = case.copy.clone();
     let line = copy.line(&case.refund, EventName::StepBlocked).clone();
@@ -437,7 +437,7 @@ async fn an_event_that_is_left_out_or_put_after_the_end() {
 }
 
 #[tokio::test]
-async fn changed_headers() {
+async fn modified_headers_are_detected() {
     let case = Case::new().await;
     let changes = [
         ("ce-id", "0198f3a0-7c1e-7d2a-9b3c-4d5e6f708196", What::Id),

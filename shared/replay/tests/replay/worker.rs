@@ -1,4 +1,4 @@
-//! A skill's worker.
+//! A fake skill worker.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use contracts::{events::executor::EffectOutcome, ids::StepId};
 use domain::execution::ending::{Failure, Outcome};
 use serde_json::Value;
 
-/// The answers of a skill's worker, by step. The last answer is repeated.
+/// The responses of a skill's worker, by step. The last response is repeated.
 #[derive(Clone)]
 pub struct Worker(BTreeMap<String, Vec<Outcome>>);
 
@@ -39,7 +39,7 @@ impl Worker {
         self
     }
 
-    /// The step ends without a response, so its effect may have happened.
+    /// Makes the step time out, so its outcome is unknown.
     pub fn times_out(mut self, step: &str) -> Self {
         self.0
             .insert(step.to_owned(), vec![Outcome::Failed(Failure::timed_out())]);
