@@ -1,5 +1,5 @@
-//! Tokens as well-known providers issue them, with the keys and metadata that the providers
-//! publish. The settings are those that `shared/docs/operations/identity-providers.md` shows.
+//! Tokens in the formats that well-known providers issue, with the keys and metadata that they publish. The
+//! settings come from `shared/docs/operations/identity-providers.md`.
 
 use std::sync::Arc;
 
@@ -19,9 +19,9 @@ use crate::{
     world::WORKSPACE,
 };
 
-/// An identity provider on this machine.
+/// A local mock identity provider.
 struct Issuer {
-    /// The settings that the page shows, except for the address.
+    /// The documented settings, with the URL replaced.
     settings: Value,
     key: SigningKey,
 }
@@ -31,7 +31,7 @@ impl Issuer {
         self.settings["issuer"].as_str().unwrap()
     }
 
-    /// Signs a token with these claims and those that all providers have in common.
+    /// Signs a token with these claims plus the claims common to all providers.
     fn token(&self, header: Value, claims: Value) -> String {
         let mut signed = json!({
             "iss": self.url(), "aud": self.settings["audiences"][0],
@@ -46,14 +46,14 @@ impl Issuer {
 
 fn merge(into: &mut Value, members: Value) {
     let Value::Object(members) = members else {
-        panic!("not members: {members}")
+        panic!("not an object: {members}")
     };
     for (name, value) in members {
         into[name] = value;
     }
 }
 
-/// The key set of a provider, with the members that it really has.
+/// Returns a provider's key set, with the fields that the real provider publishes.
 fn published(name: &str, key: &SigningKey) -> Value {
     let certificate = json!(["MIIDBTCCAe2gAwIBAgIQ"]);
     let mut own = key.public();
@@ -68,7 +68,7 @@ fn published(name: &str, key: &SigningKey) -> Value {
     };
     merge(&mut own, more);
     let mut keys = vec![own];
-    // Keycloak also publishes a key for encryption.
+    // Keycloak also publishes an encryption key.
     if name == "acme" {
         let mut other = key.public();
         let more = json!({ "kid": "other", "use": "enc", "alg": "RSA-OAEP", "x5c": certificate });
@@ -78,7 +78,7 @@ fn published(name: &str, key: &SigningKey) -> Value {
     json!({ "keys": keys })
 }
 
-/// Reads the settings that the page shows, each for one provider or as a whole file.
+/// Reads the documented settings. Each example is either one provider or a whole file.
 fn told() -> Vec<Value> {
     let page = include_str!("../../../../shared/docs/operations/identity-providers.md");
     let examples = page.split("```json\n").skip(1);
@@ -92,7 +92,7 @@ fn told() -> Vec<Value> {
         .collect()
 }
 
-/// Starts all providers of the page on this machine, in the order of the page.
+/// Starts a local mock of each documented provider, in the documented order.
 async fn issuers() -> Vec<Issuer> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -141,7 +141,7 @@ fn settings(issuers: &[Issuer]) -> Value {
         .collect()
 }
 
-/// A provider and its case, a token, and the id and type of the principal.
+/// The case name, a token, and the expected ID and type of the principal.
 type Case = (&'static str, String, (&'static str, &'static str));
 
 fn of_keycloak_and_entra(keycloak: &Issuer, entra: &Issuer) -> Vec<Case> {
@@ -166,7 +166,7 @@ fn of_keycloak_and_entra(keycloak: &Issuer, entra: &Issuer) -> Vec<Case> {
             ("acme:7f1c", "user"),
         ),
         (
-            "Entra ID, of someone with all the groups that go into a token",
+            "Entra ID, user with the maximum number of groups",
             entra.token(
                 jwt(),
                 json!({
@@ -179,7 +179,7 @@ fn of_keycloak_and_entra(keycloak: &Issuer, entra: &Issuer) -> Vec<Case> {
             ("entra:0f0e", "user"),
         ),
         (
-            "Entra ID, of a program",
+            "Entra ID, application",
             entra.token(
                 jwt(),
                 json!({
@@ -209,7 +209,7 @@ fn of_auth0_okta_and_google(auth0: &Issuer, okta: &Issuer, google: &Issuer) -> V
             ("auth0:auth0+7C5f7c", "user"),
         ),
         (
-            "Auth0, by RFC 9068",
+            "Auth0, RFC 9068 format",
             auth0.token(
                 json!({ "typ": "at+jwt" }),
                 json!({
@@ -247,10 +247,10 @@ fn of_auth0_okta_and_google(auth0: &Issuer, okta: &Issuer, google: &Issuer) -> V
 }
 
 #[tokio::test]
-async fn tokens_are_taken_as_they_are_issued() {
+async fn tokens_from_well_known_providers_are_accepted() {
     let issuers = issuers().await;
     let [keycloak, entra, auth0, okta, google] = issuers.as_slice() else {
-        panic!("the page tells of others")
+        panic!("the documentation lists different providers")
     };
     let gate = Gate::open(&settings(&issuers)).await;
     let mut cases = of_keycloak_and_entra(keycloak, entra);
@@ -268,10 +268,10 @@ async fn tokens_are_taken_as_they_are_issued() {
 }
 
 #[tokio::test]
-async fn what_does_not_fit_is_refused_with_what_to_set() {
+async fn mismatched_token_is_rejected_and_the_log_names_the_setting() {
     let issuers = issuers().await;
     let [keycloak, entra, auth0, okta, google] = issuers.as_slice() else {
-        panic!("the page tells of others")
+        panic!("the documentation lists different providers")
     };
     let gate = Gate::open(&settings(&issuers)).await;
     let jwt = || json!({ "typ": "JWT" });
@@ -279,7 +279,7 @@ async fn what_does_not_fit_is_refused_with_what_to_set() {
         (
             "Keycloak without the audience",
             keycloak.token(jwt(), json!({ "aud": "account", "sub": "7f1c" })),
-            "another audience",
+            "different audience",
             "audiences",
             "account",
         ),
@@ -293,24 +293,24 @@ async fn what_does_not_fit_is_refused_with_what_to_set() {
         (
             "Auth0, for 30 days",
             auth0.token(jwt(), json!({ "iat": at(0), "exp": at(0) + 2_592_000 })),
-            "for longer",
+            "lifetime exceeds the maximum",
             "maxLifetimeSeconds",
             "259200",
         ),
         (
-            "Okta's own",
+            "Okta internal token",
             okta.token(
                 json!({ "typ": "application/okta-internal-at+jwt" }),
                 json!({}),
             ),
-            "another type",
+            "type (`typ`) is not allowed",
             "types",
             "application/okta-internal-at+jwt",
         ),
         (
-            "Google's ID token of another client",
+            "Google ID token for another client",
             google.token(jwt(), json!({ "aud": "other.apps.googleusercontent.com" })),
-            "another audience",
+            "different audience",
             "audiences",
             "other.apps.googleusercontent.com",
         ),
@@ -320,29 +320,32 @@ async fn what_does_not_fit_is_refused_with_what_to_set() {
             .process
             .line(&format!("setting=\"{setting}\" found=\"{found}"))
             .await;
-        assert!(line.contains("a token is refused"), "{case}: {line}");
+        assert!(line.contains("token rejected"), "{case}: {line}");
     }
-    // Only their issuer can read some tokens.
+    // Opaque tokens can be read only by their issuer.
     for opaque in [
         "ya29.a0AfB_byCdEfGhIjKlMnOpQrStUvWxYz0123456789",
         "eyJhbGciOiJkaXIiLCJlbmMiOiJBMjU2R0NNIn0..aXYtaXMtaGVyZQ.Y2lwaGVydGV4dA.dGFn",
     ] {
-        gate.refuses("opaque", opaque, "ask its issuer for an access token")
+        gate.refuses("opaque", opaque, "request a signed JWT access token")
             .await;
     }
 }
 
 #[tokio::test]
-async fn an_issuer_without_its_slash_is_told() {
+async fn issuer_missing_its_trailing_slash_is_reported() {
     let mut issuers = issuers().await;
     let auth0 = &mut issuers[2];
     let token = auth0.token(json!({}), json!({}));
     let issuer = auth0.url().to_owned();
     auth0.settings["issuer"] = json!(issuer.trim_end_matches('/'));
     let gate = Gate::open(&settings(&issuers)).await;
-    let told = format!("the provider calls itself `{issuer}`: set `issuer` to that");
+    let told = format!(
+        "the provider reports its issuer as `{issuer}`: set `issuer` to exactly this value"
+    );
     gate.process.line(&told).await;
-    gate.refuses("its own", &token, "issuer").await;
+    gate.refuses("the provider's own issuer", &token, "issuer")
+        .await;
     let as_set = issuers[2].token(json!({}), json!({}));
     gate.submit(&as_set).await.is(Code::TokenUnverifiable);
 }

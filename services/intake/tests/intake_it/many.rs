@@ -1,4 +1,4 @@
-//! One request about many executions: each is decided by itself.
+//! Bulk requests, in which each execution is decided independently.
 
 use contracts::problem::Code;
 use domain::execution::Known;
@@ -11,7 +11,7 @@ use crate::{
 
 const NOBODY: &str = "0198f3b1-0000-7000-8000-000000000000";
 
-/// Sends a request under a key, and returns `result code` for each execution that is named.
+/// Sends a bulk request with an idempotency key, and returns `result code` for each execution.
 async fn asked(world: &World, deed: &str, ids: &[&str], key: &str) -> Vec<String> {
     let input = json!({ "executionIds": ids });
     let operation = format!("execution.{deed}.many");
@@ -36,7 +36,7 @@ async fn number_of(world: &World, execution: &str, event: &str) -> usize {
 }
 
 #[tokio::test]
-async fn each_execution_has_an_outcome_of_its_own() {
+async fn each_execution_has_its_own_outcome() {
     let world = World::new().await.equipped().await;
     let (one, _) = world.blocked(refund(), "refund").await;
     let (other, _) = world.blocked(refund(), "refund").await;
@@ -66,9 +66,9 @@ async fn each_execution_has_an_outcome_of_its_own() {
     }
 }
 
-/// A request that is repeated late must not undo what others have decided since.
+/// A late retry must not override decisions that others have made since.
 #[tokio::test]
-async fn a_request_is_carried_out_once_under_its_key() {
+async fn bulk_request_is_applied_once_per_key() {
     let world = World::new().await.equipped().await;
     let (execution, _) = world.blocked(refund(), "refund").await;
     let ids = [execution.as_str()];
@@ -85,7 +85,7 @@ async fn a_request_is_carried_out_once_under_its_key() {
 }
 
 #[tokio::test]
-async fn a_request_about_too_many_is_refused_as_a_whole() {
+async fn bulk_request_over_the_limit_is_rejected_entirely() {
     let world = World::new().await;
     let ids: Vec<String> = (0..51)
         .map(|id| format!("{}{id:02}", &NOBODY[..34]))

@@ -7,7 +7,7 @@ use crate::{
     world::World,
 };
 
-/// Pseudo-random numbers, the same in each run.
+/// A deterministic pseudo-random number generator.
 struct Numbers(u64);
 
 impl Numbers {
@@ -20,7 +20,7 @@ impl Numbers {
     }
 }
 
-/// Collects the places in a value, including the value itself.
+/// Collects the JSON pointers of a value and everything nested in it.
 fn places(value: &Value, at: &str, found: &mut Vec<String>) {
     found.push(at.to_owned());
     match value {
@@ -38,9 +38,9 @@ fn places(value: &Value, at: &str, found: &mut Vec<String>) {
     }
 }
 
-/// Replaces one place after the other by something that does not belong there.
+/// Replaces one location at a time with an unexpected value.
 #[tokio::test]
-async fn whatever_is_sent_is_answered() {
+async fn mutated_input_never_causes_a_server_error() {
     let world = World::alone().await;
     let id = "0198f3b1-0000-7000-8000-000000000000";
     let vote = |who: &str| json!({ "executionId": id, "stepId": "a", who: "ada", "reason": "x" });

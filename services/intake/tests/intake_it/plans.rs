@@ -12,12 +12,12 @@ fn compile(submitted: &Answer) -> Value {
     json!({ "executionId": submitted.text("executionId"), "intentId": submitted.text("intentId") })
 }
 
-/// An intent that needs a draft from an outside planner.
+/// Returns an intent that needs a draft from an external planner.
 fn undrafted() -> Value {
     json!({ "workspaceId": WORKSPACE, "text": "something that no playbook knows" })
 }
 
-/// Submits an intent that must be started by hand, and returns its ids once the plan is judged.
+/// Submits an intent with manual start, and returns its IDs once the plan has a verdict.
 async fn judged(world: &World, draft: Value) -> Value {
     let mut input = intent(draft);
     input["start"] = json!("manual");
@@ -49,7 +49,7 @@ async fn compile_waits_for_the_plan() {
 }
 
 #[tokio::test]
-async fn a_plan_that_does_not_compile_is_refused_with_all_findings() {
+async fn plan_that_does_not_compile_is_rejected_with_all_findings() {
     let world = World::new().await;
     let draft = json!({ "steps": [
         { "id": "a", "uses": "no.such/action" },
@@ -66,7 +66,7 @@ async fn a_plan_that_does_not_compile_is_refused_with_all_findings() {
 }
 
 #[tokio::test]
-async fn compile_knows_only_the_executions_own_intent() {
+async fn compile_requires_the_executions_own_intent() {
     let world = World::new().await;
     let one = world.submit(&intent(echo())).await;
     let other = world.submit(&intent(echo())).await;
@@ -87,9 +87,9 @@ async fn compile_knows_only_the_executions_own_intent() {
         .is(Code::IntentNotFound);
 }
 
-/// A caller that submits and drafts at once may be ahead of the planner.
+/// A caller that submits a draft right after the intent may be ahead of the planner.
 #[tokio::test]
-async fn an_outside_planner_drafts_the_plan() {
+async fn external_planner_drafts_the_plan() {
     let world = World::new().await;
     let submitted = world.submit(&undrafted()).await;
     let mut input = compile(&submitted);
@@ -126,7 +126,7 @@ async fn a_draft_that_does_not_compile_may_be_followed_by_another() {
 }
 
 #[tokio::test]
-async fn while_a_draft_is_awaited_there_is_no_plan() {
+async fn compile_requires_a_draft_while_one_is_awaited() {
     let world = World::new().await;
     let submitted = world.submit(&undrafted()).await;
     let answer = world.ask("sam", "plan.compile", &compile(&submitted)).await;
@@ -134,7 +134,7 @@ async fn while_a_draft_is_awaited_there_is_no_plan() {
 }
 
 #[tokio::test]
-async fn a_draft_that_nobody_awaits_is_refused() {
+async fn draft_is_rejected_when_none_is_awaited() {
     let world = World::new().await;
     let submitted = world.submit(&intent(echo())).await;
     let mut input = compile(&submitted);
@@ -147,7 +147,7 @@ async fn a_draft_that_nobody_awaits_is_refused() {
 }
 
 #[tokio::test]
-async fn a_cancelled_execution_compiles_nothing() {
+async fn cancelled_execution_cannot_be_compiled() {
     let world = World::new().await;
     let submitted = world.submit(&undrafted()).await;
     let execution = submitted.text("executionId");
@@ -158,7 +158,7 @@ async fn a_cancelled_execution_compiles_nothing() {
 }
 
 #[tokio::test]
-async fn verify_asks_for_a_new_verdict() {
+async fn verify_requests_a_new_verdict() {
     let world = World::new().await.equipped().await;
     let input = judged(&world, refund()).await;
     let answer = world.ask("sam", "plan.verify", &input).await;
@@ -183,7 +183,7 @@ async fn verify_asks_for_a_new_verdict() {
 }
 
 #[tokio::test]
-async fn verify_is_binding_only_under_the_active_policy() {
+async fn verify_rejects_a_policy_version_that_is_not_active() {
     let world = World::new().await.equipped().await;
     let mut input = judged(&world, refund()).await;
     for other in ["0".repeat(64), "none".to_owned()] {
@@ -194,11 +194,15 @@ async fn verify_is_binding_only_under_the_active_policy() {
             .is(Code::PolicyNotActive);
     }
     let names = world.names(input["executionId"].as_str().unwrap()).await;
-    assert_eq!(names.len(), 3, "nothing was asked: {names:?}");
+    assert_eq!(
+        names.len(),
+        3,
+        "no verification should be requested: {names:?}"
+    );
 }
 
 #[tokio::test]
-async fn a_blocked_plan_says_why() {
+async fn blocked_plan_is_rejected_and_cannot_be_verified_or_started() {
     // Everything is blocked without a policy.
     let world = World::new().await;
     let submitted = world.submit(&intent(echo())).await;
@@ -228,7 +232,7 @@ async fn a_blocked_plan_says_why() {
 }
 
 #[tokio::test]
-async fn verify_and_start_know_only_the_plan_of_the_execution() {
+async fn verify_and_start_require_the_executions_own_plan() {
     let world = World::new().await.equipped().await;
     let input = judged(&world, refund()).await;
     let other_plan = "0198f3b1-0000-7000-8000-000000000000";
@@ -251,7 +255,7 @@ async fn verify_and_start_know_only_the_plan_of_the_execution() {
 }
 
 #[tokio::test]
-async fn what_has_started_is_not_judged_again() {
+async fn started_execution_cannot_be_verified_again() {
     let world = World::new().await.equipped().await;
     let input = judged(&world, refund()).await;
     world.ask("sam", "execution.start", &input).await.ok();

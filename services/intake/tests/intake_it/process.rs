@@ -1,4 +1,4 @@
-//! The binary, as an operator starts it.
+//! Tests of the intake binary, run the way an operator runs it.
 
 use std::{
     path::Path,
@@ -48,7 +48,7 @@ pub fn spawn_with(
     Process::spawn("intake", command, &directory.join("log"))
 }
 
-/// The command that starts intake, without principals.
+/// Builds the command that starts intake, without a principals file.
 pub fn command(world: &World, directory: &Path) -> Command {
     let password = directory.join("password");
     std::fs::write(&password, "intake-password\n").unwrap();
@@ -69,7 +69,7 @@ pub async fn address(process: &Process) -> std::net::SocketAddr {
 }
 
 #[tokio::test]
-async fn the_binary_serves_until_it_is_told_to_stop() {
+async fn binary_serves_until_sigterm() {
     let mut world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let process = spawn(&world, Some(&world.principals_file), directory.path());
@@ -84,18 +84,20 @@ async fn the_binary_serves_until_it_is_told_to_stop() {
     }
     let said = process.output().join("\n");
     assert!(
-        said.contains("the grant `execution.approve` is ignored"),
+        said.contains("ignoring grant `execution.approve`"),
         "{said}"
     );
-    assert!(!said.contains(&token("sam")), "no token in the log");
+    assert!(
+        !said.contains(&token("sam")),
+        "the log must not contain a token"
+    );
     process.term();
     assert!(process.wait(Duration::from_secs(10)).await.success());
 }
 
-/// A load balancer may still send requests after the signal to stop. It finds the listener open and
-/// gets an answer.
+/// A load balancer may still send requests after SIGTERM. The listener stays open and serves them.
 #[tokio::test]
-async fn told_to_stop_it_goes_on_answering_for_a_moment() {
+async fn keeps_serving_during_the_drain_period_after_sigterm() {
     let mut world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let principals = Some(world.principals_file.as_path());
@@ -103,10 +105,13 @@ async fn told_to_stop_it_goes_on_answering_for_a_moment() {
     let process = spawn_with(&world, principals, directory.path(), &settings);
     world.address = address(&process).await;
     process.term();
-    process.line("told to stop").await;
+    process.line("received SIGTERM").await;
     let ready = caller::get(world.address, "/readyz").await;
     assert_eq!(ready.status, 503, "{ready:#?}");
-    assert_eq!(ready.body["reasons"]["process"], "it was told to stop");
+    assert_eq!(
+        ready.body["reasons"]["process"],
+        "the process is shutting down"
+    );
     let input = json!({ "workspaceId": WORKSPACE, "text": "in the last moment" });
     let answer = world.ask("sam", "intent.submit", &input).await;
     answer.ok();
@@ -116,7 +121,7 @@ async fn told_to_stop_it_goes_on_answering_for_a_moment() {
 }
 
 #[test]
-fn arguments_do_not_start_it() {
+fn command_line_arguments_do_not_start_the_service() {
     let called = |argument: &str| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_intake"));
         let output = command.arg(argument).output().unwrap();
@@ -138,7 +143,7 @@ fn arguments_do_not_start_it() {
 }
 
 #[tokio::test]
-async fn without_principals_everybody_is_refused_and_the_log_says_so() {
+async fn without_principals_every_request_is_rejected_and_a_warning_is_logged() {
     let mut world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let process = spawn(&world, None, directory.path());
@@ -148,12 +153,12 @@ async fn without_principals_everybody_is_refused_and_the_log_says_so() {
         .await
         .is(Code::Unauthenticated);
     process
-        .line("no principals are configured: every request is refused")
+        .line("no principals are configured, so every request is rejected")
         .await;
 }
 
 #[tokio::test]
-async fn with_a_faulty_file_it_does_not_start() {
+async fn invalid_principals_file_prevents_startup() {
     let world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let faulty = directory.path().join("principals.json");
@@ -164,7 +169,7 @@ async fn with_a_faulty_file_it_does_not_start() {
     assert!(said.contains("principals.json"), "{said}");
 }
 
-/// A caller that submits under keys, and asks again whenever the log was unavailable.
+/// A client that submits with idempotency keys and retries whenever the log is unavailable.
 struct Submitter<'a> {
     world: &'a World,
     number: usize,
@@ -173,8 +178,7 @@ struct Submitter<'a> {
 }
 
 impl Submitter<'_> {
-    /// Returns the executions by key: some from before the outage, some from during it, some from
-    /// after it.
+    /// Returns the key and execution of each submission made before, during and after the outage.
     async fn run(&self) -> Vec<(String, String)> {
         let (mut taken, mut after) = (Vec::new(), 0);
         while after < 3 {
@@ -202,8 +206,8 @@ impl Submitter<'_> {
     }
 }
 
-/// The broker is killed in the midst of requests. Some are answered late, some with 503, and none
-/// is lost or stored twice.
+/// The broker is killed while requests are in flight. Some get a late response and some get 503, but none is lost
+/// or stored twice.
 #[tokio::test]
 async fn nothing_is_lost_when_the_broker_is_killed_under_load() {
     let mut world = World::on_broker().await;
@@ -245,14 +249,14 @@ async fn nothing_is_lost_when_the_broker_is_killed_under_load() {
             .collect();
         assert_eq!(received, [key.as_str()]);
     }
-    // Commands are taken again before the consumers of schedules are back.
+    // Intake accepts commands again before the schedule consumers have recovered.
     let ready = async { while caller::get(world.address, "/readyz").await.status != 200 {} };
     tokio::time::timeout(testkit::process::PATIENCE, ready)
         .await
         .unwrap();
 }
 
-/// Sends bytes to the broker as this principal, and ignores the answers.
+/// Sends raw protocol bytes to the broker as this principal, and ignores the replies.
 pub async fn send_raw(world: &World, who: &str, commands: &[u8]) {
     let url = world.broker.as_ref().unwrap().url();
     let mut stream = TcpStream::connect(url.strip_prefix("nats://").unwrap())
@@ -268,7 +272,7 @@ pub async fn send_raw(world: &World, who: &str, commands: &[u8]) {
         .unwrap();
     stream.write_all(commands).await.unwrap();
     stream.write_all(b"PING\r\n").await.unwrap();
-    // The answer shows that the broker has taken everything before it.
+    // The `PONG` confirms that the broker has processed everything sent before it.
     let mut read = Vec::new();
     while !String::from_utf8_lossy(&read).contains("PONG") {
         assert_ne!(stream.read_buf(&mut read).await.unwrap(), 0, "{read:?}");
@@ -284,7 +288,7 @@ pub async fn caller_of(world: &World, who: &str) -> Caller {
         .unwrap()
 }
 
-/// Asks over NATS until an answer comes, because the connection may just be opened again.
+/// Retries a request over NATS until it gets a response, because intake may be reconnecting.
 pub async fn submitted_over_nats(caller: &Caller, key: &str) -> u16 {
     let input = serde_json::to_vec(&intent(echo())).unwrap();
     let answered = async {
@@ -302,7 +306,7 @@ pub async fn submitted_over_nats(caller: &Caller, key: &str) -> u16 {
         .unwrap()
 }
 
-/// Headers that the broker takes and a client may not be able to read.
+/// Returns headers that the broker accepts but a client may fail to parse.
 pub fn hostile_headers() -> [Vec<u8>; 6] {
     let many = (0..2000).fold(String::new(), |mut many, number| {
         many.push('h');
@@ -320,15 +324,14 @@ pub fn hostile_headers() -> [Vec<u8>; 6] {
     ]
 }
 
-/// A client library may give up its connection on such headers, or do worse. The log uses another
-/// connection.
+/// Such headers can make a client library drop its connection, or worse. The event log uses a separate connection.
 #[tokio::test]
-async fn no_header_of_a_caller_stops_it() {
+async fn malformed_nats_headers_do_not_stop_intake() {
     let mut world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let process = spawn(&world, Some(&world.principals_file), directory.path());
     world.address = address(&process).await;
-    process.line("serves operations over NATS").await;
+    process.line("serving operations over NATS").await;
     let caller = caller_of(&world, "sam").await;
     assert_eq!(submitted_over_nats(&caller, "before").await, 201);
     for (number, lines) in hostile_headers().into_iter().enumerate() {
@@ -351,15 +354,15 @@ async fn no_header_of_a_caller_stops_it() {
     assert!(process.is_running());
 }
 
-/// Callers that share the account of the services are not served. Their answers could be sent to
-/// anybody, or be stored.
+/// Callers that share the services' account are not served, because their responses could be sent to anyone or be
+/// stored.
 #[tokio::test]
-async fn who_asks_has_an_account_of_its_own() {
+async fn nats_callers_must_use_a_separate_account() {
     let mut world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let process = spawn(&world, Some(&world.principals_file), directory.path());
     world.address = address(&process).await;
-    process.line("serves operations over NATS").await;
+    process.line("serving operations over NATS").await;
     let input = intent(echo()).to_string();
     let subject = format!("cp.api.{WORKSPACE}.sam.intent.submit");
     for inbox in ["_INBOX_executor.x", "_INBOX.x", "_INBOX_neighbour.x"] {
@@ -371,11 +374,11 @@ async fn who_asks_has_an_account_of_its_own() {
         .journal
         .last_sequence(StreamCount::ONE.streams()[0])
         .await;
-    assert_eq!(last.unwrap(), 0, "nothing was submitted");
+    assert_eq!(last.unwrap(), 0, "nothing should be submitted");
 }
 
 #[tokio::test]
-async fn on_a_broker_without_users_nothing_is_served_over_nats() {
+async fn nats_api_is_disabled_on_a_broker_without_authentication() {
     let broker = NatsServer::start(ServerOptions::default()).await;
     let options = ConnectOptions::new(broker.url(), "installer");
     let streams = InstallOptions::new(StreamCount::ONE);
@@ -388,7 +391,9 @@ async fn on_a_broker_without_users_nothing_is_served_over_nats() {
         .env(names::NATS_API, "on")
         .env(names::LISTEN, "127.0.0.1:0");
     let process = Process::spawn("intake", command, &directory.path().join("log"));
-    process.line("this broker asks nobody for a password").await;
+    process
+        .line("the broker does not require authentication")
+        .await;
     let client = broker.client().await;
     let asked = client
         .request(format!("cp.api.{WORKSPACE}.sam.intent.submit"), "{}".into())

@@ -1,4 +1,4 @@
-//! The file of identity providers: its valid contents, and the messages about all its faults.
+//! Validation of the identity providers file, and its error messages.
 
 use std::time::Duration;
 
@@ -10,14 +10,14 @@ use testkit::process::Process;
 use crate::{gate::provider, process, world::World};
 
 #[test]
-fn the_schema_of_the_file_is_as_committed() {
+fn file_schema_matches_the_committed_one() {
     let schema = schemars::schema_for!(Document).to_value();
     expect_file!["../../../../schemas/configuration/identity-providers.json"]
         .assert_eq(&format!("{schema:#}\n"));
 }
 
 #[test]
-fn the_example_that_is_told_is_good() {
+fn documented_example_is_valid() {
     let told = include_str!("../../../../shared/docs/operations/identity-providers.md");
     let (_, rest) = told.split_once("```json\n").unwrap();
     let (example, _) = rest.split_once("```").unwrap();
@@ -35,7 +35,7 @@ fn faults(document: &Value) -> Vec<String> {
 }
 
 #[test]
-fn every_fault_of_the_file_is_named_with_its_place() {
+fn every_error_in_the_file_is_reported_with_its_path() {
     let good = provider(
         "kc",
         "https://id.example.com",
@@ -96,7 +96,7 @@ fn every_fault_of_the_file_is_named_with_its_place() {
 }
 
 #[test]
-fn keys_come_encrypted_or_from_this_machine() {
+fn key_url_must_use_https_or_loopback() {
     for (url, is_good) in [
         ("https://id.example.com/keys", true),
         ("http://127.0.0.1:8080/keys", true),
@@ -116,7 +116,7 @@ fn keys_come_encrypted_or_from_this_machine() {
 }
 
 #[tokio::test]
-async fn with_a_faulty_file_it_does_not_start_and_says_all_that_is_wrong() {
+async fn invalid_file_prevents_startup_and_all_errors_are_logged() {
     let world = World::on_broker().await;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("providers.json");
@@ -155,7 +155,7 @@ async fn with_a_faulty_file_it_does_not_start_and_says_all_that_is_wrong() {
         command.env(names::IDENTITY_PROVIDERS_FILE, &file);
         let process = Process::spawn("intake", command, &directory.path().join("log"));
         assert!(!process.wait(Duration::from_secs(30)).await.success());
-        let said = process.line("are not as they should be").await;
+        let said = process.line("invalid identity providers file").await;
         for place in places {
             assert!(said.contains(place), "{place}: {said}");
         }

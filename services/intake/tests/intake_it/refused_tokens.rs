@@ -1,4 +1,4 @@
-//! Invalid tokens, each with the reason that the answer gives.
+//! Invalid tokens, each with the reason expected in the response.
 
 use edge::identity::TOKEN_BYTES_MAX;
 use ring::hmac;
@@ -12,16 +12,16 @@ const WEAK_MODULUS: &str = "uRxa3dQT1htTflyhlQRNTYeioU6h3KJpNcbLogeTLZAQo9vrivVH
                             kkED3bqGSp4Ixa0TGGVmq5G_JypihJ5fimH4PcaerPco8gzM7fNxKt5bTpp9K8Wv4YT23FS5eZRw\
                             m64MHINtFfCGYyoWHfk";
 
-/// The name of a case, its token, and the reason that the answer gives.
+/// The case name, its token, and the expected reason.
 type Case = (&'static str, String, &'static str);
 
-const FORM: &str = "three parts of base64url";
+const FORM: &str = "three base64url parts";
 
-/// A header of the key `ed`, with these members changed.
+/// Returns a header for the key `ed`, with these fields overridden.
 fn header(changed: Value) -> String {
     let mut header = json!({ "alg": "EdDSA", "kid": "ed", "typ": "JWT" });
     let Value::Object(changed) = changed else {
-        panic!("not members: {changed}")
+        panic!("not an object: {changed}")
     };
     for (name, value) in changed {
         header[name] = value;
@@ -29,63 +29,87 @@ fn header(changed: Value) -> String {
     header.to_string()
 }
 
-/// Tokens signed with the right key, so that only their claims are wrong.
+/// Returns correctly signed tokens with invalid claims.
 fn claims_that_are_wrong() -> Vec<Case> {
     let cases = [
         ("expired", with("exp", json!(at(-61))), "has expired"),
-        ("not yet", with("nbf", json!(at(120))), "not good yet"),
-        ("issued later", with("iat", json!(at(120))), "not good yet"),
+        ("not yet", with("nbf", json!(at(120))), "not valid yet"),
         (
-            "for a year",
+            "issued in the future",
+            with("iat", json!(at(120))),
+            "not valid yet",
+        ),
+        (
+            "valid for a year",
             with("exp", json!(at(31_536_000))),
-            "for longer",
+            "lifetime exceeds the maximum",
         ),
-        ("no end", without("exp"), "until when"),
-        ("odd end", with("exp", json!("tomorrow")), "not a number"),
-        ("odd begin", with("nbf", json!({})), "not a number"),
+        ("no expiration", without("exp"), "no expiration time"),
+        (
+            "malformed exp",
+            with("exp", json!("tomorrow")),
+            "not a number",
+        ),
+        ("malformed nbf", with("nbf", json!({})), "not a number"),
         ("early", with("iat", json!(-5)), "not a number"),
-        ("audience", with("aud", json!("other")), "another audience"),
         (
-            "half of it",
+            "audience",
+            with("aud", json!("other")),
+            "different audience",
+        ),
+        (
+            "audience prefix",
             with("aud", json!("control")),
-            "another audience",
+            "different audience",
         ),
         (
-            "and more",
+            "non-string audience",
             with("aud", json!([AUDIENCE, 7])),
-            "another audience",
+            "different audience",
         ),
-        ("no audience", without("aud"), "another audience"),
+        ("no audience", without("aud"), "different audience"),
         ("issuer", with("iss", json!("https://evil")), "issuer"),
         ("nearly", with("iss", json!(format!("{ISSUER}/"))), "issuer"),
         ("no issuer", without("iss"), "issuer"),
-        ("nobody", without("sub"), "names no principal"),
-        ("empty", with("sub", json!("")), "names no principal"),
-        ("several", with("sub", json!(["a"])), "names no principal"),
+        ("nobody", without("sub"), "does not specify a principal"),
+        (
+            "empty",
+            with("sub", json!("")),
+            "does not specify a principal",
+        ),
+        (
+            "several",
+            with("sub", json!(["a"])),
+            "does not specify a principal",
+        ),
         (
             "long",
             with("sub", json!("x".repeat(126))),
-            "too long a name",
+            "principal name in the token is too long",
         ),
         (
             "local",
             with("sub", json!("local")),
-            "known by other tokens",
+            "must use a local token",
         ),
-        ("nowhere", without("workspace"), "names no workspace"),
         (
-            "odd place",
+            "nowhere",
+            without("workspace"),
+            "does not specify a workspace",
+        ),
+        (
+            "malformed workspace",
             with("workspace", json!("A B")),
-            "names no workspace",
+            "does not specify a workspace",
         ),
         (
             "elsewhere",
             with("workspace", json!("elsewhere")),
-            "no say in",
+            "not allowed for its issuer",
         ),
         ("no type", without("kind"), "a user, a service or an agent"),
         (
-            "odd type",
+            "unknown type",
             with("kind", json!("admin")),
             "a user, a service or an agent",
         ),
@@ -95,7 +119,7 @@ fn claims_that_are_wrong() -> Vec<Case> {
     cases.into_iter().map(signed).collect()
 }
 
-/// Good claims under a signature that does not count.
+/// Returns tokens with valid claims and an unacceptable signature.
 fn signatures_that_do_not_count() -> Vec<Case> {
     let [rsa, p256, ed] = keys();
     let good = claims().to_string();
@@ -125,11 +149,19 @@ fn signatures_that_do_not_count() -> Vec<Case> {
             format!("{head}.{forged}.{}", zeros(64)),
             "signature",
         ),
-        ("a stranger's", stranger.token(&claims()), "signature"),
+        ("untrusted key", stranger.token(&claims()), "signature"),
         ("zeros", format!("{signed}.{}", zeros(64)), "signature"),
         ("too short", format!("{signed}.{}", zeros(3)), "signature"),
-        ("its own key", stranger.signed(&own_key, &good), "signature"),
-        ("cut off", valid[..valid.len() - 6].to_owned(), "signature"),
+        (
+            "embedded key",
+            stranger.signed(&own_key, &good),
+            "signature",
+        ),
+        (
+            "truncated signature",
+            valid[..valid.len() - 6].to_owned(),
+            "signature",
+        ),
         (
             "none",
             format!("{none}.{}.{}", encoded(good.as_bytes()), zeros(1)),
@@ -145,7 +177,11 @@ fn signatures_that_do_not_count() -> Vec<Case> {
             secret(public_key.as_bytes(), "rsa"),
             "not allowed",
         ),
-        ("the set's secret", secret(&[7; 32], "oct"), "not allowed"),
+        (
+            "secret from the key set",
+            secret(&[7; 32], "oct"),
+            "not allowed",
+        ),
         ("RS384", alg(json!("RS384")), "not allowed"),
         ("capitals", alg(json!("EDDSA")), "not allowed"),
         (
@@ -154,9 +190,21 @@ fn signatures_that_do_not_count() -> Vec<Case> {
             "not allowed",
         ),
         ("several", alg(json!(["EdDSA"])), FORM),
-        ("RSA as a curve", unfit(&rsa, "ES256", "rsa"), "not fit"),
-        ("a curve as RSA", unfit(&p256, "RS256", "p256"), "not fit"),
-        ("a weak key", unfit(&rsa, "RS256", "weak"), "not fit"),
+        (
+            "RSA key with ES256",
+            unfit(&rsa, "ES256", "rsa"),
+            "cannot be used with its algorithm",
+        ),
+        (
+            "P-256 key with RS256",
+            unfit(&p256, "RS256", "p256"),
+            "cannot be used with its algorithm",
+        ),
+        (
+            "a weak key",
+            unfit(&rsa, "RS256", "weak"),
+            "cannot be used with its algorithm",
+        ),
     ]
 }
 
@@ -164,15 +212,18 @@ fn keys_that_are_not_known() -> Vec<Case> {
     let [_, _, ed] = keys();
     let named = |kid: &str| ed.signed(&header(json!({ "kid": kid })), &claims().to_string());
     [
-        ("to encrypt", SigningKey::ed25519("enc", 9).token(&claims())),
+        (
+            "encryption key",
+            SigningKey::ed25519("enc", 9).token(&claims()),
+        ),
         ("another", named("other")),
         ("a path", named("../../../../etc/passwd")),
         ("a query", named("' OR 1=1 --")),
-        ("an address", named("https://evil/keys")),
+        ("a URL", named("https://evil/keys")),
         ("nothing", named("\u{0}")),
-        ("a long one", named(&"k".repeat(300))),
+        ("a long key ID", named(&"k".repeat(300))),
     ]
-    .map(|(case, token)| (case, token, "not known (`kid`)"))
+    .map(|(case, token)| (case, token, "unknown key (`kid`)"))
     .into()
 }
 
@@ -193,26 +244,30 @@ fn forms_that_are_none() -> Vec<Case> {
             "critical",
         ),
         (
-            "to log out",
+            "logout token",
             signed(json!({ "typ": "logout+jwt" })),
-            "another type",
+            "type (`typ`) is not allowed",
         ),
-        ("odd key", signed(json!({ "kid": 7 })), FORM),
+        ("non-string key ID", signed(json!({ "kid": 7 })), FORM),
         (
-            "two keys",
+            "duplicate key ID",
             ed.signed(r#"{"alg":"EdDSA","kid":"ed","kid":"rsa"}"#, &good),
             FORM,
         ),
-        ("a claim twice", of(&twice), FORM),
-        ("no object", of("[]"), FORM),
-        ("no JSON", of("{"), FORM),
+        ("duplicate claim", of(&twice), FORM),
+        ("not an object", of("[]"), FORM),
+        ("not JSON", of("{"), FORM),
         ("too deep", of(&"[".repeat(2000)), FORM),
-        ("too long", ed.token(&long), "too long"),
-        ("cut off", format!("{head}.{}", &payload[..40]), FORM),
+        ("exceeds the limit", ed.token(&long), "too long"),
+        (
+            "truncated token",
+            format!("{head}.{}", &payload[..40]),
+            FORM,
+        ),
         ("padded", format!("{head}.{payload}==.{signature}"), FORM),
         ("bad base64", format!("{head}.{payload}!.{signature}"), FORM),
         (
-            "other base64",
+            "standard base64",
             format!("{head}.{payload}+/.{signature}"),
             FORM,
         ),
@@ -222,7 +277,7 @@ fn forms_that_are_none() -> Vec<Case> {
 }
 
 #[tokio::test]
-async fn a_token_that_is_not_good_is_refused_with_the_reason() {
+async fn invalid_token_is_rejected_with_the_reason() {
     let mut set = key_set(&keys());
     let published = set["keys"].as_array_mut().unwrap();
     published.push(json!({ "kty": "RSA", "kid": "weak", "n": WEAK_MODULUS, "e": "AQAB" }));
@@ -234,9 +289,9 @@ async fn a_token_that_is_not_good_is_refused_with_the_reason() {
     published.push(to_encrypt);
     let gate = Gate::with_keys(&set).await;
     for reason in [
-        "an RSA key has at least 2048 bits",
-        "it is a secret: publish the public half",
-        "one of small order, which proves nothing",
+        "an RSA key must have at least 2048 bits",
+        "the key contains secret material: publish only the public key",
+        "is an insecure small-order point",
     ] {
         gate.process.line(reason).await;
     }
@@ -250,9 +305,9 @@ async fn a_token_that_is_not_good_is_refused_with_the_reason() {
     }
     for wanted in [
         "has expired",
-        "another audience",
+        "different audience",
         "signature",
-        "not known (`kid`)",
+        "unknown key (`kid`)",
     ] {
         let (_, token, reason) = cases.iter().find(|(_, _, it)| *it == wanted).unwrap();
         gate.until_said(reason, async || drop(gate.submit(token).await))
@@ -262,12 +317,12 @@ async fn a_token_that_is_not_good_is_refused_with_the_reason() {
     for (case, token, _) in &cases {
         assert!(
             !said.contains(token.as_str()),
-            "{case}: a token is in the log"
+            "{case}: the log contains a token"
         );
     }
     assert!(
         !said.contains('\u{0}'),
-        "what a caller wrote is in the log as it is"
+        "the log contains unescaped caller input"
     );
     let [_, _, ed] = keys();
     gate.submit(&ed.token(&claims())).await.ok();

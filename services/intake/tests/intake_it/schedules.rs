@@ -1,4 +1,4 @@
-//! Who may create and disable schedules, and what is refused.
+//! Authorization and validation of schedule commands.
 
 use contracts::{problem::Code, schedule::SCHEDULES_MAX};
 use serde_json::{Value, json};
@@ -19,7 +19,7 @@ fn with(member: &str, value: impl Into<Value>) -> Value {
 }
 
 #[tokio::test]
-async fn a_schedule_is_created_once_and_replaced_only_if_asked() {
+async fn schedule_is_created_once_and_replaced_only_on_request() {
     let world = World::alone().await;
     let create = async |input: &Value| world.ask("tom", "schedule.create", input).await;
     let first = create(&nightly()).await;
@@ -37,7 +37,7 @@ async fn a_schedule_is_created_once_and_replaced_only_if_asked() {
     create(&other).await.is(Code::ScheduleExists);
     other["replace"] = json!(true);
     assert_eq!(create(&other).await.ok()["schedule"]["cron"], "0 3 * * *");
-    // Replacing a schedule ends it, so that needs the same grant.
+    // Replacing a schedule disables the old one, so it requires the same grant as disabling.
     let replaces = with("replace", true);
     let answer = world.ask("ivy", "schedule.create", &replaces).await;
     answer.is(Code::Forbidden);
@@ -49,14 +49,14 @@ async fn a_schedule_is_created_once_and_replaced_only_if_asked() {
     let misspelt = disable("nigthly").await;
     misspelt.is(Code::ScheduleNotFound);
     let detail = misspelt.body["detail"].as_str().unwrap();
-    assert!(detail.contains("is `nightly` meant?"), "{detail}");
+    assert!(detail.contains("did you mean `nightly`?"), "{detail}");
     let ended = disable("nightly").await.text("disabledAt");
     assert_eq!(disable("nightly").await.text("disabledAt"), ended);
     assert_eq!(create(&nightly()).await.ok()["created"], true);
 }
 
 #[tokio::test]
-async fn what_could_never_run_is_refused_with_all_that_is_wrong() {
+async fn schedule_that_could_never_run_is_rejected_with_all_findings() {
     let world = World::alone().await;
     let ask = async |who, input: &Value| world.ask(who, "schedule.create", input).await;
     let mut wrong = with("cron", "61 2 * * *");
@@ -74,14 +74,14 @@ async fn what_could_never_run_is_refused_with_all_that_is_wrong() {
     let findings = refused.is(Code::PlanRejected).findings();
     assert_eq!(findings.len(), 1, "{refused:#?}");
 
-    // Neither an agent that may submit, nor a person who may not.
+    // This is forbidden both to an agent that can submit intents and to users without the required grants.
     for who in ["bot", "sam", "guest"] {
         ask(who, &nightly()).await.is(Code::Forbidden);
     }
 }
 
 #[tokio::test]
-async fn a_workspace_has_only_so_many_schedules() {
+async fn number_of_schedules_per_workspace_is_limited() {
     let world = World::alone().await;
     let create = async |number: usize| {
         let input = with("scheduleId", format!("s{number}"));
@@ -91,7 +91,7 @@ async fn a_workspace_has_only_so_many_schedules() {
         create(number).await.ok();
     }
     create(SCHEDULES_MAX).await.is(Code::TooManySchedules);
-    // One that is there already takes no further place.
+    // Creating an existing schedule again does not count toward the limit.
     create(0).await.ok();
     let disabled = json!({ "scheduleId": "s0" });
     world.ask("tom", "schedule.disable", &disabled).await.ok();
