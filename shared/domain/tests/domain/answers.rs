@@ -105,7 +105,7 @@ fn check(name: &str, world: &World, ask: &Ask) {
 }
 
 #[test]
-fn whatever_is_sent_twice_is_appended_once() {
+fn repeating_a_command_appends_only_once() {
     for (name, world) in rows() {
         for ask in asks() {
             check(name, &world, &ask);
