@@ -1,4 +1,4 @@
-//! Plans: the same bytes for the same draft, and the content of a plan.
+//! Tests for compiled plans: their content, and that the same draft always produces the same bytes.
 
 use std::collections::BTreeMap;
 
@@ -31,7 +31,7 @@ fn only(step: Value) -> PlanStep {
     plan(&draft(&[step])).steps.remove(0)
 }
 
-/// Everything that a draft may say, on a catalogue of one skill.
+/// A draft that uses every feature, for a catalog with one skill.
 fn refund() -> Value {
     draft(&[
         json!({
@@ -57,7 +57,7 @@ fn check(actual: &impl ToString, expected: &Expect) {
 }
 
 #[test]
-fn a_plan_has_the_same_bytes_and_the_same_hash_for_ever() {
+fn plan_bytes_and_hash_are_stable() {
     let compiled = compiled(&Shop::stocked(), &refund());
     let bytes = canonical::to_bytes(&compiled.plan).unwrap();
     check(
@@ -82,7 +82,7 @@ fn a_plan_has_the_same_bytes_and_the_same_hash_for_ever() {
 }
 
 #[test]
-fn the_smallest_plan_has_the_same_bytes_for_ever() {
+fn minimal_plan_bytes_are_stable() {
     let compiled = compiled(
         &Shop::empty(),
         &draft(&[json!({ "id": "a", "uses": "core.echo/echo" })]),
@@ -101,7 +101,7 @@ fn the_smallest_plan_has_the_same_bytes_for_ever() {
 }
 
 #[test]
-fn the_same_plan_of_two_executions_has_two_ids() {
+fn the_same_plan_has_a_different_id_in_each_execution() {
     let hash = compiled(&Shop::stocked(), &refund()).hash;
     let other = contracts::ids::ExecutionId::of(uuid::Uuid::nil());
     assert_ne!(
@@ -111,7 +111,7 @@ fn the_same_plan_of_two_executions_has_two_ids() {
 }
 
 #[test]
-fn steps_are_sorted_and_need_what_their_inputs_come_from() {
+fn steps_are_sorted_and_depend_on_the_sources_of_their_inputs() {
     let plan = plan(&refund());
     let needs: BTreeMap<&str, Vec<&str>> = plan
         .steps
@@ -141,14 +141,14 @@ fn steps_are_sorted_and_need_what_their_inputs_come_from() {
 }
 
 #[test]
-fn every_skill_that_is_used_is_pinned_once() {
+fn each_referenced_skill_is_pinned_once() {
     let compiled = compiled(&Shop::stocked(), &refund());
     let keys: Vec<&str> = compiled.pins.iter().map(|pin| pin.key.as_str()).collect();
     assert_eq!(keys, ["core.wait", "ops"]);
 }
 
 #[test]
-fn a_draft_overrides_the_action_and_the_action_the_default() {
+fn draft_settings_override_the_action_which_overrides_the_defaults() {
     let refund = |more: Value| {
         let mut step = json!({
             "id": "a",
@@ -175,7 +175,7 @@ fn a_draft_overrides_the_action_and_the_action_the_default() {
 }
 
 #[test]
-fn a_wait_has_the_time_that_it_waits() {
+fn the_timeout_of_a_wait_step_covers_its_duration() {
     assert_eq!(only(wait("a", 1500)).timeout_ms, 61_500);
     let mut spelled_otherwise = wait("a", 0);
     spelled_otherwise["with"] = json!({ "ms": 1500.0 });
@@ -184,7 +184,7 @@ fn a_wait_has_the_time_that_it_waits() {
 }
 
 #[test]
-fn the_newest_version_that_is_enabled_is_chosen() {
+fn the_newest_enabled_version_is_selected() {
     let mut shop = Shop::stocked();
     for version in ["1.10.0", "1.9.0", "2.0.0-rc.1"] {
         shop.install("ops", version, &shop::ops());
@@ -201,7 +201,7 @@ fn the_newest_version_that_is_enabled_is_chosen() {
 }
 
 #[test]
-fn the_workspaces_own_skill_is_chosen_before_a_shared_one() {
+fn a_workspace_skill_takes_precedence_over_a_shared_one() {
     let mut shop = Shop::stocked();
     shop.install_in(&WorkspaceId::global(), "ops", "9.0.0", &shop::ops());
     shop.install_in(&WorkspaceId::global(), "shared", "1.0.0", &shop::ops());
@@ -221,7 +221,7 @@ fn the_workspaces_own_skill_is_chosen_before_a_shared_one() {
 }
 
 #[test]
-fn a_skill_of_another_workspace_is_not_there() {
+fn a_skill_in_another_workspace_is_not_visible() {
     let mut shop = Shop::stocked();
     shop.install_in(&"other".parse().unwrap(), "theirs", "1.0.0", &shop::ops());
     let draft = draft(&[json!({ "id": "a", "uses": "theirs/act" })]);
@@ -234,7 +234,7 @@ fn a_skill_of_another_workspace_is_not_there() {
 }
 
 #[test]
-fn what_was_read_of_the_catalogue_is_in_the_digest_of_its_facts() {
+fn the_facts_digest_covers_only_the_catalog_entries_that_were_read() {
     let mut shop = Shop::stocked();
     let of = |shop: &Shop| compiled(shop, &draft(&[step("a")])).facts_digest;
     let before = of(&shop);

@@ -1,4 +1,4 @@
-//! Conditions of steps: what they may say, and what follows for other steps.
+//! Tests for step conditions: which are valid, and how they affect other steps.
 
 use contracts::{canonical, events::planner::PlanSource, plan::Status};
 use domain::{
@@ -55,7 +55,7 @@ fn a_step_runs_if_its_condition_is_true() {
 }
 
 #[test]
-fn what_needs_a_skipped_step_is_skipped_and_what_comes_after_it_is_not() {
+fn skipping_propagates_through_needs_but_not_through_after() {
     let mut note = step("e");
     note["with"] = json!({ "x": { "$from": "/steps/b/output/x", "default": 0 } });
     let world = given(&[
@@ -93,7 +93,7 @@ fn what_needs_a_skipped_step_is_skipped_and_what_comes_after_it_is_not() {
 }
 
 #[test]
-fn nobody_is_asked_about_a_step_that_is_skipped() {
+fn a_skipped_step_requests_no_approval() {
     given(&[step("a"), when("b", "steps.a.output")])
         .says("b", super::kit::assist())
         .driven()
@@ -103,7 +103,7 @@ fn nobody_is_asked_about_a_step_that_is_skipped() {
 }
 
 #[test]
-fn a_condition_that_cannot_be_decided_ends_the_run() {
+fn a_condition_that_cannot_be_evaluated_fails_the_run() {
     let world = given(&[step("a"), when("b", "steps.a.output.amount > 100")])
         .driven()
         .when(gives("a", &json!({ "amount": "much" })))
@@ -115,7 +115,7 @@ fn a_condition_that_cannot_be_decided_ends_the_run() {
 }
 
 #[test]
-fn a_pause_holds_a_condition_back_too() {
+fn a_pause_defers_condition_evaluation() {
     let world = given(&[step("a"), when("b", "steps.a.output")]).driven();
     super::kit::paused(world)
         .when(gives("a", &json!(false)))
@@ -142,7 +142,7 @@ fn refused(condition: &str, expected: &Expect) {
 }
 
 #[test]
-fn a_condition_reads_only_what_is_there() {
+fn a_condition_can_only_reference_existing_values() {
     refused(
         "steps.a.output.totl > 1",
         &expect![
@@ -193,9 +193,9 @@ fn a_condition_reads_only_what_is_there() {
     );
 }
 
-/// A schema that lists members and is silent about others means those that it lists.
+/// A schema that lists properties and omits `additionalProperties` is treated as closed.
 #[test]
-fn a_condition_reads_no_member_that_its_schema_does_not_list() {
+fn a_condition_cannot_read_a_field_that_the_schema_does_not_list() {
     let refused = |output: Value| {
         let mut metadata = shop::ops();
         metadata["actions"]["act"]["output"] = output;
@@ -217,7 +217,7 @@ fn a_condition_reads_no_member_that_its_schema_does_not_list() {
 }
 
 #[test]
-fn a_condition_is_true_or_false() {
+fn conditions_are_type_checked_and_must_be_boolean() {
     refused(
         "steps.a.output.total",
         &expect!["WHEN_INVALID /steps/1/when: a condition is true or false, not a number"],
@@ -248,7 +248,7 @@ fn a_condition_is_true_or_false() {
 }
 
 #[test]
-fn a_condition_is_in_the_language() {
+fn a_condition_must_use_supported_syntax() {
     refused(
         "steps.a.output.total >",
         &expect![
@@ -295,7 +295,7 @@ fn a_condition_is_in_the_language() {
 }
 
 #[test]
-fn steps_that_come_after_each_other_are_a_circle() {
+fn cycles_through_after_are_rejected() {
     let found = findings_on(&[later("a", &["b", "a", "z"]), when("b", "steps.a.output")]);
     expect![[r"
         SELF_DEPENDENCY /steps/0/after/1: step `a` comes after itself
@@ -305,7 +305,7 @@ fn steps_that_come_after_each_other_are_a_circle() {
 }
 
 #[test]
-fn a_plan_records_its_conditions_and_others_keep_their_bytes() {
+fn conditions_are_stored_in_the_plan_without_changing_other_steps() {
     let world = given(&[step("a"), later("b", &["a"]), when("c", "steps.a.output")]).planned();
     let plan = &world.known().compiled().unwrap().plan;
     let bytes = canonical::to_bytes(plan).unwrap();
@@ -327,7 +327,7 @@ fn a_plan_records_its_conditions_and_others_keep_their_bytes() {
 }
 
 #[test]
-fn older_rules_refuse_conditions_as_before() {
+fn older_rules_still_reject_conditions() {
     let draft = draft(&[json!({ "id": "a", "uses": "ops/act", "when": "true", "after": [] })]);
     let source = Source::Draft {
         draft: &draft,
@@ -343,14 +343,14 @@ fn older_rules_refuse_conditions_as_before() {
     assert_eq!(
         messages,
         [
-            "`after` is not a member of a step: it has `id`, `uses`, `needs`, `with`, `retry`, `timeoutMs`",
-            "`when` is not supported by this version: leave it out",
+            "unknown step field `after`: expected one of `id`, `uses`, `needs`, `with`, `retry`, `timeoutMs`",
+            "`when` is not supported by this version: remove it",
         ]
     );
 }
 
 #[test]
-fn a_condition_of_a_playbook_reads_its_parameters_and_is_never_one() {
+fn a_playbook_condition_can_read_parameters_but_cannot_be_a_parameter() {
     let compiled = |condition: Value| {
         let mut metadata = shop::ops();
         let mut step = step("a");
@@ -384,6 +384,6 @@ fn a_condition_of_a_playbook_reads_its_parameters_and_is_never_one() {
     );
     assert_eq!(
         refused(json!("params.mots > 5"))[0].message,
-        "`params` has no `mots`: it has `most`, `text`"
+        "`params` has no field `mots`: it has `most`, `text`"
     );
 }

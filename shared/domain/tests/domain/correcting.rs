@@ -1,4 +1,4 @@
-//! Other inputs for a step, and steps that are done again from one on.
+//! Tests for correcting a step's inputs, and for retrying from a given step.
 
 use contracts::{
     event::{Event, Service},
@@ -38,7 +38,7 @@ fn stored(world: &mut World, decided: Result<Vec<Event>, String>) -> Result<Vec<
     Ok(events.iter().map(words).collect())
 }
 
-/// Asks for a retry from a step on, with other inputs.
+/// Requests a retry from a given step, with changed inputs.
 fn retried(
     world: &mut World,
     confirm: &[&str],
@@ -73,7 +73,7 @@ fn retried(
 }
 
 #[test]
-fn corrected_inputs_are_judged_and_voted_on_anew() {
+fn corrected_inputs_are_evaluated_and_approved_again() {
     let blocked = given(&[step("a")]).says("a", assist()).driven();
     let (world, told) = corrected(blocked, "ann", &json!({ "value": 5 }));
     assert_eq!(told, Ok(vec!["execution.step.corrected".to_owned()]));
@@ -106,7 +106,7 @@ fn corrected_inputs_are_judged_and_voted_on_anew() {
 }
 
 #[test]
-fn only_who_may_vote_corrects_and_only_with_inputs_that_fit() {
+fn a_correction_requires_an_eligible_approver_and_valid_inputs() {
     let blocked = || given(&[step("a")]).says("a", assist()).driven();
     let refused = |by, inputs: Value| corrected(blocked(), by, &inputs).1.unwrap_err();
     expect!["the requester cannot vote on their own request: another approver must"]
@@ -142,7 +142,7 @@ fn dollar_fields_in_a_correction_are_data() {
     ));
 }
 
-/// `a` and `b` are done, `c` after them has failed, and `d` has nothing to do with them.
+/// `a` and `b` have completed, `c` has failed after them, and the independent step `d` has completed.
 fn failed() -> World {
     let steps = [step("a"), after("b", &["a"]), after("c", &["b"]), step("d")];
     given(&steps)
@@ -158,7 +158,7 @@ fn failed() -> World {
 }
 
 #[test]
-fn a_failed_run_goes_on_with_other_inputs() {
+fn a_failed_run_can_be_retried_with_changed_inputs() {
     let mut world = failed();
     let inputs = json!({ "c": { "value": 2 } });
     assert_eq!(
@@ -179,7 +179,7 @@ fn a_failed_run_goes_on_with_other_inputs() {
 }
 
 #[test]
-fn what_was_done_is_done_again_from_a_step_on() {
+fn a_retry_from_a_step_repeats_completed_steps() {
     let mut world = failed();
     expect!["steps `a`, `b` were done already: to have it done again all the same, name it in `confirm`, and people will be asked anew where they had to approve it"]
         .assert_eq(&retried(&mut world, &[], Some("a"), &json!({})).unwrap_err());
@@ -196,7 +196,7 @@ fn what_was_done_is_done_again_from_a_step_on() {
         execution.step.corrected
         execution.retry.requested"]]
     .assert_eq(&told.join("\n"));
-    // The answer to the attempt that was completed before comes once more.
+    // The result of the earlier, completed attempt is redelivered.
     let late = Outcome::completed(json!({ "value": "old" }));
     let world = world
         .when_woken(1)
@@ -231,7 +231,7 @@ fn what_was_done_is_done_again_from_a_step_on() {
 }
 
 #[test]
-fn a_retry_of_what_does_not_go_on_changes_nothing() {
+fn a_retry_from_a_step_is_rejected_for_a_running_or_cancelled_execution() {
     let mut running = submitted(submission(Some(super::kit::draft(&[step("a")])))).driven();
     assert!(retried(&mut running, &["a"], Some("a"), &json!({})).is_err());
     let mut cancelled = failed_by_people();
@@ -267,7 +267,7 @@ fn a_retry_from_a_compensation_resumes_the_rollback() {
 }
 
 #[test]
-fn the_inputs_of_another_person_are_no_repetition() {
+fn the_same_correction_from_another_user_is_not_a_duplicate() {
     let blocked = given(&[step("a")]).says("a", assist()).driven();
     let inputs = json!({ "value": 5 });
     let (world, told) = corrected(blocked, "ann", &inputs);

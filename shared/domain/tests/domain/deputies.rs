@@ -1,4 +1,4 @@
-//! Votes of deputies, and of people to whom a step is escalated. A step waits for an hour.
+//! Tests for votes by deputies and by escalation approvers. The approval request expires after one hour.
 
 use contracts::{
     event::Service,
@@ -31,7 +31,7 @@ fn escalates_at_half_time() -> World {
 }
 
 #[test]
-fn a_deputy_has_no_vote_outside_the_period() {
+fn a_deputy_cannot_vote_outside_the_period() {
     for ms in [10 * MINUTE - 1, 20 * MINUTE] {
         bob_stands_in()
             .at(ms)
@@ -56,7 +56,7 @@ fn a_vote_within_the_period_still_counts_after_it() {
 }
 
 #[test]
-fn a_vote_that_was_recorded_after_the_period_does_not_count() {
+fn a_vote_recorded_after_the_period_does_not_count() {
     let mut world = bob_stands_in().at(15 * MINUTE);
     let events = world.decide(&Input::Approve(ballot("a", "bob"))).unwrap();
     world = world.at(20 * MINUTE);
@@ -67,7 +67,7 @@ fn a_vote_that_was_recorded_after_the_period_does_not_count() {
 }
 
 #[test]
-fn an_escalation_adds_voters_at_its_share_of_the_time() {
+fn an_escalation_adds_approvers_at_its_percentage_of_the_timeout() {
     for voter in ["ann", "bob"] {
         escalates_at_half_time()
             .at(30 * MINUTE - 1)
@@ -81,7 +81,7 @@ fn an_escalation_adds_voters_at_its_share_of_the_time() {
 }
 
 #[test]
-fn an_escalation_gives_no_vote_to_the_requester_or_an_agent_and_no_more_time() {
+fn an_escalation_excludes_the_requester_and_agents_and_keeps_the_expiry() {
     escalates_at_half_time()
         .at(45 * MINUTE)
         .when_approved("a", "sam")

@@ -1,5 +1,5 @@
-//! Effects that may have happened. They are not repeated unless somebody who may decide so agrees,
-//! and the doubt is shown until it is settled.
+//! Tests for steps with an unknown outcome. They are not repeated without an authorized confirmation, and the
+//! outcome is shown as unknown until it is resolved.
 
 use contracts::{
     event::{Event, Service},
@@ -73,7 +73,7 @@ fn summary(world: &World, step: &str) -> StepSummary {
 }
 
 #[test]
-fn a_plan_says_how_often_a_step_is_tried_and_when_somebody_is_asked() {
+fn a_plan_records_max_attempts_and_whether_repeats_need_confirmation() {
     for (action, attempts, asks) in [
         ("look", 3, false),
         ("look-forgetful", 3, false),
@@ -93,9 +93,9 @@ fn a_plan_says_how_often_a_step_is_tried_and_when_somebody_is_asked() {
     }
 }
 
-/// The author of a draft does not know the worker, so a draft cannot allow a second payment.
+/// The author of a draft does not know how the worker behaves, so a draft cannot allow a second payment.
 #[test]
-fn a_draft_may_ask_for_tries_but_not_for_a_second_payment() {
+fn a_draft_can_request_retries_but_not_a_second_payment() {
     let mut pay = does("pay", "pay");
     pay["retry"] = json!({ "maxAttempts": 5 });
     let world = with_bank(&[pay]).driven();
@@ -111,7 +111,7 @@ fn a_draft_may_ask_for_tries_but_not_for_a_second_payment() {
 }
 
 #[test]
-fn a_payment_that_another_process_began_is_not_made_again() {
+fn a_payment_started_by_another_process_is_not_repeated() {
     paying()
         .at(SECOND)
         .when_delivered(2, "pay")
@@ -126,7 +126,7 @@ fn a_payment_that_another_process_began_is_not_made_again() {
 }
 
 #[test]
-fn who_retries_what_may_have_been_done_confirms_it() {
+fn retrying_a_step_with_an_unknown_outcome_requires_confirmation() {
     let failed = with_bank(&[does("pay", "pay")])
         .says("pay", assist())
         .driven()
@@ -141,7 +141,7 @@ fn who_retries_what_may_have_been_done_confirms_it() {
     assert!(refused.to_string().contains("`pay`"), "{refused}");
     let unknown = retry(&failed, &["pay", "sell"]).unwrap_err();
     assert_eq!(unknown.code(), "STEP_NOT_FOUND");
-    // The approval covered one payment, and not two.
+    // The approval covered only one payment.
     let again = retried(failed, &["pay"])
         .when_woken(1)
         .then(["run 2 started", "pay proposed: InputsKnown"])
@@ -150,7 +150,10 @@ fn who_retries_what_may_have_been_done_confirms_it() {
         .then(["pay blocked"]);
     let block = again.step("pay").block.as_ref().unwrap();
     let reason = &block.opened.reason;
-    assert!(reason.starts_with("may have been done already"), "{reason}");
+    assert!(
+        reason.starts_with("may already have taken effect"),
+        "{reason}"
+    );
     again
         .when_approved("pay", "ann")
         .when_woken(1)
@@ -158,7 +161,7 @@ fn who_retries_what_may_have_been_done_confirms_it() {
 }
 
 #[test]
-fn what_would_be_called_again_anyway_needs_no_confirmation() {
+fn a_step_that_is_safe_to_repeat_needs_no_confirmation() {
     let failed = given(&[step("a")])
         .driven()
         .when(silent("a", 1))
@@ -170,7 +173,7 @@ fn what_would_be_called_again_anyway_needs_no_confirmation() {
 }
 
 #[test]
-fn a_later_failure_does_not_hide_that_an_earlier_attempt_may_have_been_done() {
+fn a_later_failure_does_not_hide_an_earlier_unknown_outcome() {
     let world = with_bank(&[does("a", "note")])
         .driven()
         .when(silent("a", 1))
@@ -193,13 +196,13 @@ fn a_later_failure_does_not_hide_that_an_earlier_attempt_may_have_been_done() {
         shown(&world).failure.unwrap().message.unwrap(),
     ] {
         let first = text.split(';').next().unwrap();
-        assert!(first.contains("may have been done"), "{text}");
+        assert!(first.contains("may already have taken effect"), "{text}");
         assert!(first.contains("`TIMEOUT`"), "{text}");
     }
 }
 
 #[test]
-fn a_success_settles_it() {
+fn a_success_clears_the_unknown_outcome() {
     let world = with_bank(&[does("a", "note")])
         .driven()
         .when(silent("a", 1))
@@ -211,7 +214,7 @@ fn a_success_settles_it() {
 }
 
 #[test]
-fn a_step_waits_for_its_worker_and_uses_up_no_try() {
+fn waiting_for_a_worker_does_not_consume_attempts() {
     let mut world = paying();
     let mut looks = 0;
     loop {
@@ -229,7 +232,7 @@ fn a_step_waits_for_its_worker_and_uses_up_no_try() {
         let due = i64::try_from(next.since_ms(at(0))).unwrap();
         world = world.at(due).when_timer(1);
         if looks == 20 {
-            // A worker that comes back at any time finds all tries left.
+            // Whenever the worker returns, all attempts are still available.
             let back = world.clone().when_succeeded("pay").when_woken(1);
             back.then(["completed"]);
         }
@@ -258,7 +261,7 @@ fn reported(mut world: World, attempt: u32, result: Result<Value, Failed>) -> Wo
     for event in intake::report(world.known(), &report, now).unwrap() {
         world.store(event, Service::Intake, None);
     }
-    // A repetition gets the same answer.
+    // Repeating the report succeeds and appends nothing.
     assert_eq!(intake::report(world.known(), &report, now), Ok(Vec::new()));
     world
 }
@@ -286,7 +289,7 @@ fn cancelled() -> World {
 }
 
 #[test]
-fn what_was_done_after_the_end_is_taken_into_the_record() {
+fn a_success_reported_after_the_execution_finished_is_recorded() {
     let ended = cancelled();
     assert!(summary(&ended, "pay").may_have_been_done.is_some());
     let done = reported(ended.at(HOUR), 1, Ok(json!(7)))
@@ -302,7 +305,7 @@ fn what_was_done_after_the_end_is_taken_into_the_record() {
 }
 
 #[test]
-fn what_was_not_done_is_known_after_the_end_too() {
+fn a_failure_reported_after_the_execution_finished_clears_the_unknown_outcome() {
     let told = reported(cancelled().at(HOUR), 1, Err(undone()))
         .when_woken(2)
         .then_nothing()
@@ -314,7 +317,7 @@ fn what_was_not_done_is_known_after_the_end_too() {
 
 /// The run continues after the step that was reported as done, and does not repeat it.
 #[test]
-fn a_retry_keeps_what_was_reported_after_the_end() {
+fn a_retry_keeps_a_result_reported_after_the_execution_finished() {
     let failed = with_bank(&[does("pay", "pay"), after("b", &["pay"])])
         .driven()
         .when(silent("pay", 1))
@@ -328,7 +331,7 @@ fn a_retry_keeps_what_was_reported_after_the_end() {
 }
 
 #[test]
-fn what_never_runs_is_not_pending_and_what_was_rejected_says_so() {
+fn a_rejected_step_is_shown_as_failed_and_its_dependents_as_skipped() {
     let world = with_bank(&[does("pay", "pay"), after("b", &["pay"])])
         .says("pay", assist())
         .driven()
@@ -364,7 +367,7 @@ fn a_step_waits_for_its_tool_as_long_as_the_worker_requests() {
         (waiting.awaits_tool, waiting.next_attempt_at),
         (Some(true), Some(at(world.now).plus_ms(40_000)))
     );
-    // A second pause would end after the minute.
+    // A second delay would exceed the one-minute limit.
     let later = world.now + 40_000;
     let world = world
         .at(later)
@@ -374,9 +377,9 @@ fn a_step_waits_for_its_tool_as_long_as_the_worker_requests() {
     assert_eq!(summary(&world, "pay").may_have_been_done, None);
 }
 
-/// Replay derives the decisions of an earlier version as they were made.
+/// Replay must derive the same decisions that an earlier release made.
 #[test]
-fn the_first_rules_decide_as_they_did() {
+fn rules_version_1_makes_its_original_decisions() {
     let first = Rules::of(1).unwrap();
     let mut world = submitted(submission(Some(draft(&[does("pay", "pay")]))))
         .catalogue(|shop| shop.install("bank", "1.0.0", &bank()));
@@ -404,14 +407,14 @@ fn the_first_rules_decide_as_they_did() {
         .then(["pay failed #3: NO_WORKER"])
         .when_woken(1);
     assert!(retry(&world, &[]).is_ok());
-    // The newest rules ask a person, even if the plan does not say so.
+    // The newest rules require confirmation even if the plan does not.
     let mut world = world;
     world.state.follow(Rules::NEWEST);
     assert_eq!(retry(&world, &[]).unwrap_err().code(), "MAY_HAVE_BEEN_DONE");
 }
 
 #[test]
-fn a_history_is_bounded_and_can_still_be_ended() {
+fn a_full_history_still_allows_the_execution_to_finish() {
     let mut world = given(&[step("a"), step("b")]).driven();
     while world.known().head.version < 10_000 {
         world = if world.known().run().unwrap().paused {
@@ -423,7 +426,7 @@ fn a_history_is_bounded_and_can_still_be_ended() {
     let run = world.known().run_id().unwrap();
     let paused = intake::pause(world.known(), run, &who("ann"), None, at(world.now));
     assert_eq!(paused.unwrap_err().code(), "EXECUTION_ENDED");
-    // The cancel comes before an executor looks.
+    // The cancellation arrives before an executor processes the execution.
     world
         .clone()
         .when(Input::Cancel("sam"))

@@ -1,4 +1,4 @@
-//! The ends of attempts: which result counts, when a step is tried again, and how soon.
+//! Tests for attempt results: which result counts, when a step is retried, and after what delay.
 
 use contracts::{
     event::{Event, Service},
@@ -27,7 +27,7 @@ fn failure(change: impl FnOnce(&mut Failure)) -> Input {
 }
 
 #[test]
-fn a_result_again_is_refused() {
+fn a_duplicate_result_is_rejected() {
     given(&[step("a"), step("b")])
         .driven()
         .when_succeeded("a")
@@ -41,7 +41,7 @@ fn a_result_again_is_refused() {
 }
 
 #[test]
-fn of_two_results_for_one_attempt_the_first_counts() {
+fn the_first_of_two_results_for_an_attempt_counts() {
     given(&[step("a"), step("b")])
         .driven()
         .when(succeeded("a", 1))
@@ -55,7 +55,7 @@ fn of_two_results_for_one_attempt_the_first_counts() {
 }
 
 #[test]
-fn a_result_after_the_end_is_refused() {
+fn a_result_after_the_execution_finished_is_rejected() {
     given(&[step("a")])
         .driven()
         .when_succeeded("a")
@@ -73,7 +73,7 @@ fn a_result_after_the_end_is_refused() {
 }
 
 #[test]
-fn a_result_for_a_step_that_never_started_is_refused() {
+fn a_result_for_a_step_that_never_started_is_rejected() {
     given(&[step("a"), after("b", &["a"])])
         .driven()
         .when(succeeded("b", 1))
@@ -94,7 +94,7 @@ fn a_result_for_a_step_that_never_started_is_refused() {
 }
 
 #[test]
-fn a_failure_that_may_be_tried_again_is() {
+fn a_retryable_failure_is_retried() {
     given(&[tried("a", 2)])
         .driven()
         .when_failed("a")
@@ -110,7 +110,7 @@ fn a_failure_that_may_be_tried_again_is() {
 }
 
 #[test]
-fn when_the_tries_are_spent_the_run_fails() {
+fn the_run_fails_when_attempts_are_exhausted() {
     given(&[tried("a", 2)])
         .driven()
         .when_failed("a")
@@ -126,7 +126,7 @@ fn when_the_tries_are_spent_the_run_fails() {
 }
 
 #[test]
-fn a_failure_that_may_not_be_tried_again_ends_the_run_at_once() {
+fn a_non_retryable_failure_fails_the_run_immediately() {
     given(&[tried("a", 5)])
         .driven()
         .when(failure(|failure| failure.retryable = false))
@@ -136,7 +136,7 @@ fn a_failure_that_may_not_be_tried_again_ends_the_run_at_once() {
 }
 
 #[test]
-fn a_failed_step_lets_its_siblings_end_and_starts_nothing_new() {
+fn a_failed_step_lets_running_steps_finish_and_starts_no_new_ones() {
     given(&[step("a"), step("b"), after("c", &["b"]), bound("d", "b")])
         .driven()
         .then(["run 1 started", "a started #1", "b started #1"])
@@ -153,7 +153,7 @@ fn a_failed_step_lets_its_siblings_end_and_starts_nothing_new() {
 }
 
 #[test]
-fn the_first_failure_is_the_reason() {
+fn the_first_failure_is_recorded_as_the_cause() {
     let world = given(&[step("a"), step("b")])
         .driven()
         .when_failed("b")
@@ -167,7 +167,7 @@ fn the_first_failure_is_the_reason() {
 }
 
 #[test]
-fn nothing_is_tried_again_while_it_stops() {
+fn steps_are_not_retried_while_stopping() {
     given(&[step("a"), tried("b", 5)])
         .driven()
         .when_failed("a")
@@ -178,7 +178,7 @@ fn nothing_is_tried_again_while_it_stops() {
 }
 
 #[test]
-fn a_failure_of_an_earlier_attempt_says_nothing_about_the_later_one() {
+fn a_failure_of_a_superseded_attempt_is_ignored() {
     taken_over()
         .when(failed("a", 1))
         .then_refused("Superseded")
@@ -187,7 +187,7 @@ fn a_failure_of_an_earlier_attempt_says_nothing_about_the_later_one() {
 }
 
 #[test]
-fn a_success_of_an_earlier_attempt_is_a_success_of_the_step() {
+fn a_success_of_an_earlier_attempt_completes_the_step() {
     taken_over()
         .when(succeeded("a", 1))
         .then(["a completed #1"])
@@ -198,7 +198,7 @@ fn a_success_of_an_earlier_attempt_is_a_success_of_the_step() {
 }
 
 #[test]
-fn a_success_counts_while_the_next_attempt_is_judged() {
+fn a_success_counts_while_the_next_attempt_is_being_evaluated() {
     given(&[tried("a", 2)])
         .driven()
         .when(failure(|failure| failure.outcome = EffectOutcome::Unknown))
@@ -216,7 +216,7 @@ fn a_success_counts_while_the_next_attempt_is_judged() {
 }
 
 #[test]
-fn an_accepted_step_is_completed_later_or_not_in_time() {
+fn an_accepted_step_completes_later_or_times_out() {
     let accepted = || accepted(given(&[tried("a", 2)]).driven());
     assert_eq!(accepted().waits()[0].kind.key(), "accepted-a");
     accepted()
@@ -233,12 +233,12 @@ fn an_accepted_step_is_completed_later_or_not_in_time() {
         .then(["a failed #1: TIMEOUT, again"])
         .again()
         .then_nothing();
-    // No process owns the attempt, because it is completed from outside.
+    // No process owns the attempt, because it is completed externally.
     accepted().when_delivered(2, "a").then_nothing();
 }
 
 #[test]
-fn an_accepted_step_ends_at_once_when_the_run_is_cancelled() {
+fn an_accepted_step_fails_immediately_when_the_run_is_cancelled() {
     accepted(given(&[step("a")]).driven())
         .when(Input::Cancel("sam"))
         .when_woken(2)
@@ -262,7 +262,7 @@ fn an_unknown_outcome_stays_unknown() {
 }
 
 #[test]
-fn the_wait_before_a_retry_doubles_up_to_its_cap_and_is_never_less_than_half() {
+fn backoff_doubles_up_to_its_cap_and_jitter_keeps_at_least_half() {
     let full = [1000, 2000, 4000, 8000, 8000];
     for (wait, full) in backoffs(5).into_iter().zip(full) {
         assert!((full / 2..=full).contains(&wait), "{wait} of {full}");
@@ -270,7 +270,7 @@ fn the_wait_before_a_retry_doubles_up_to_its_cap_and_is_never_less_than_half() {
 }
 
 #[test]
-fn the_wait_before_a_retry_is_the_same_whenever_it_is_decided() {
+fn backoff_is_deterministic() {
     assert_eq!(backoffs(5), backoffs(5));
     expect_test::expect!["[907, 1770, 3476, 4368, 6344]"].assert_eq(&format!("{:?}", backoffs(5)));
 }
@@ -289,7 +289,7 @@ fn an_output_is_recorded_with_its_digest() {
 }
 
 #[test]
-fn results_of_every_sibling_are_taken_in_any_order() {
+fn results_of_parallel_steps_are_accepted_in_any_order() {
     given(&[step("a"), step("b"), step("c")])
         .driven()
         .when_succeeded("c")
@@ -299,7 +299,7 @@ fn results_of_every_sibling_are_taken_in_any_order() {
         .then(["completed"]);
 }
 
-/// The first attempt of `a` was accepted, to be completed within the hour.
+/// Accepts the first attempt of `a` for asynchronous completion within one hour.
 fn accepted(mut world: World) -> World {
     let accepted = StepAccepted {
         execution_id: world.known().id,
@@ -324,7 +324,7 @@ fn taken_over() -> World {
         .then(["a taken over #2"])
 }
 
-/// The waits before each retry of a step that always fails.
+/// Returns the delay before each retry of a step that always fails.
 fn backoffs(retries: u32) -> Vec<i64> {
     let mut world = given(&[tried("a", retries + 1)]).driven();
     let mut waits = Vec::new();

@@ -1,4 +1,4 @@
-//! The results of conditions, and the bounds on their work.
+//! Tests for the results of conditions, and for the limits on their evaluation cost.
 
 use std::time::{Duration, Instant};
 
@@ -19,8 +19,7 @@ fn decide(condition: &str, output: &Value) -> Result<bool, String> {
     holds(&condition, |_| Some(Given::Output(output)))
 }
 
-/// Conditions with what they decide on [`OUTPUT`], the same as other implementations of the
-/// language.
+/// Conditions and their results for [`OUTPUT`], which match those of other CEL implementations.
 const DECIDED: &[(&str, bool)] = &[
     ("o.n == 3 && o.n < 3.5 && 2.5 < o.n && o.n != 4", true),
     (
@@ -67,7 +66,7 @@ const DECIDED: &[(&str, bool)] = &[
     ),
 ];
 
-/// Conditions that decide nothing.
+/// Conditions that do not evaluate to a boolean.
 const UNDECIDED: &[&str] = &[
     "o.none",
     "o.n",
@@ -88,7 +87,7 @@ fn output() -> Value {
 }
 
 #[test]
-fn json_numbers_are_divided_as_doubles_however_they_are_written() {
+fn json_numbers_are_divided_as_doubles_regardless_of_notation() {
     for output in [
         json!({ "errors": 30, "total": 100 }),
         json!({ "errors": 30.0, "total": 100.0 }),
@@ -100,7 +99,7 @@ fn json_numbers_are_divided_as_doubles_however_they_are_written() {
 }
 
 #[test]
-fn conditions_decide_as_the_language_says() {
+fn conditions_follow_cel_semantics() {
     let spelled = |condition: &str| condition.replace("o.", "steps.o.output.");
     for (condition, expected) in DECIDED {
         let decided = decide(&spelled(condition), &output());
@@ -116,14 +115,14 @@ fn conditions_decide_as_the_language_says() {
     }
 }
 
-/// The answer of the crate that reads conditions for us, and that also evaluates them.
+/// Evaluates a condition with the `cel` crate, which the product uses only for parsing.
 fn by_cel(condition: &str) -> Option<bool> {
     let execute = |text: &str, context: &cel::Context<'_, '_>| {
         let program = cel::Env::stdlib().compile(text).unwrap();
         program.execute(context)
     };
     let mut context = cel::Context::default();
-    // JSON is also a value of the language.
+    // JSON is also valid CEL.
     let output = execute(&output().to_string(), &context).unwrap();
     context.add_variable_from_value("o", output);
     match execute(condition, &context) {
@@ -133,7 +132,7 @@ fn by_cel(condition: &str) -> Option<bool> {
 }
 
 #[test]
-fn a_condition_fails_rather_than_rounds() {
+fn a_condition_fails_instead_of_rounding() {
     for (condition, rounded) in [
         ("steps.o.output.big * 1.0 == 9007199254740992.0", true),
         ("double(steps.o.output.big) == 9007199254740992.0", true),
@@ -157,7 +156,7 @@ fn a_condition_fails_rather_than_rounds() {
 }
 
 #[test]
-fn a_long_decimal_is_neither_compared_nor_taken_for_a_string() {
+fn a_long_decimal_is_neither_compared_nor_treated_as_a_string() {
     let reader = contracts::canonical::reading::Reader::ANSWER;
     let output = reader.value(br#"{"r":0.100000000000000000001}"#).unwrap();
     for condition in [
@@ -183,7 +182,7 @@ fn numbers_are_compared_exactly_and_may_be_mixed() {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test measures real time")]
-fn the_largest_output_is_looked_at_in_bounded_time() {
+fn the_largest_output_is_evaluated_in_bounded_time() {
     let numbers = json!(vec![1; 250_000]);
     let begun = Instant::now();
     assert_eq!(decide("steps.o.output.all(x, x > 0)", &numbers), Ok(true));
@@ -193,18 +192,22 @@ fn the_largest_output_is_looked_at_in_bounded_time() {
         "size(steps.o.output.map(x, steps.o.output.map(y, y))) == 1",
     ] {
         let why = decide(costly, &numbers).unwrap_err();
-        assert!(why.contains("too much work"), "{why}");
+        assert!(why.contains("evaluation cost limit was exceeded"), "{why}");
     }
     let text = json!("x".repeat(500_000));
     let joined = "[1, 2, 3, 4, 5, 6, 7, 8, 9].all(x, size(steps.o.output + steps.o.output) > 0)";
-    assert!(decide(joined, &text).unwrap_err().contains("too much work"));
-    // Much more than it takes, so that a slow machine does not fail.
+    assert!(
+        decide(joined, &text)
+            .unwrap_err()
+            .contains("evaluation cost limit was exceeded")
+    );
+    // The limit is generous, so that the test passes on a slow machine.
     assert!(begun.elapsed() < Duration::from_secs(20));
 }
 
-/// Threads of tests have small stacks, like those of services.
+/// Test threads have small stacks, like service threads.
 #[test]
-fn no_condition_is_too_deep_to_be_refused() {
+fn deeply_nested_conditions_are_rejected_without_a_stack_overflow() {
     for part in [
         "(",
         "[",
@@ -235,7 +238,7 @@ fn no_condition_is_too_deep_to_be_refused() {
         let text = part.repeat(LENGTH_MAX / part.len());
         assert!(parse(&text).is_err(), "{part}");
         let ended = format!("{}1", part.repeat((LENGTH_MAX - 1) / part.len()));
-        // Signs cancel each other out, whatever their number.
+        // Any number of unary operators is valid, because they cancel out.
         let is_sign = ["!", "-"].contains(&part);
         assert_eq!(parse(&ended).is_ok(), is_sign, "{part}");
     }
@@ -244,7 +247,7 @@ fn no_condition_is_too_deep_to_be_refused() {
 }
 
 #[test]
-fn an_engine_that_is_not_known_decides_nothing() {
+fn a_condition_with_an_unknown_engine_is_an_error() {
     let condition = Condition {
         cel: "true".to_owned(),
         engine: ENGINE + 1,
@@ -256,9 +259,9 @@ fn an_engine_that_is_not_known_decides_nothing() {
 }
 
 proptest::proptest! {
-    /// Whatever somebody writes is read or refused, and what was read is decided or not.
+    /// Neither parsing nor evaluation panics, whatever the input.
     #[test]
-    fn no_text_breaks_a_condition(parts in proptest::collection::vec(proptest::sample::select(PARTS), 0..24)) {
+    fn arbitrary_conditions_never_panic(parts in proptest::collection::vec(proptest::sample::select(PARTS), 0..24)) {
         let text = parts.concat();
         if parse(&text).is_ok() {
             let _ = decide(&text, &output());
@@ -322,7 +325,7 @@ const PARTS: &[&str] = &[
 ];
 
 #[test]
-fn json_numbers_are_divided_as_doubles_from_engine_two_on() {
+fn json_numbers_are_divided_as_doubles_from_engine_2() {
     let output = json!({ "errors": 30, "total": 100 });
     let decided = [1, 2].map(|engine| {
         let condition = json!({ "cel": "steps.a.output.errors / steps.a.output.total < 0.05", "engine": engine });

@@ -1,4 +1,4 @@
-//! Trees and checkpoints, compared with the examples that their standards publish.
+//! Tests for Merkle trees and checkpoints, against the examples published in their standards.
 
 use contracts::{canonical::Digest, position::StreamId, time::Timestamp};
 use domain::evidence::{
@@ -27,9 +27,9 @@ fn root(events: &[Digest]) -> Digest {
     }
 }
 
-/// The leaves of the tests of Certificate Transparency, and the roots over the first 1 to 8.
+/// Uses the Certificate Transparency test leaves, and the roots of the first 1 to 8 of them.
 #[test]
-fn roots_are_those_of_the_standard() {
+fn roots_match_the_certificate_transparency_vectors() {
     let leaves = [
         vec![],
         vec![0x00],
@@ -57,14 +57,14 @@ fn roots_are_those_of_the_standard() {
             tree::whole(leaves[first..first + (1 << node.height)].to_vec()).unwrap()
         });
         let nodes: Vec<_> = nodes.collect();
-        assert_eq!(tree::over(&nodes).to_string(), expected, "of {size}");
+        assert_eq!(tree::over(&nodes).to_string(), expected, "size {size}");
     }
 }
 
 proptest! {
-    /// Every proof holds with the hashes of the named ranges, and with no others.
+    /// Every proof verifies with the hashes of the specified ranges, and with no others.
     #[test]
-    fn what_is_there_can_be_proved(old in 0_u64..80, more in 0_u64..80, index in 0_u64..160) {
+    fn inclusion_and_consistency_proofs_verify(old in 0_u64..80, more in 0_u64..80, index in 0_u64..160) {
         let new = old + more;
         let events: Vec<_> = (0..new).map(event).collect();
         let at = |range: std::ops::Range<u64>| {
@@ -126,15 +126,15 @@ fn checkpoint() -> Checkpoint {
     }
 }
 
-/// The example of the format's own description.
+/// Uses the example from the signed note specification.
 #[test]
-fn notes_are_read_as_others_write_them() {
+fn signed_notes_from_other_implementations_are_verified() {
     let key = "example.com/foo+530d903a+AekyeRrm56hApGFkyQR4ZCbV54Id2LKaANYcrnKv3U2k";
     let verifier: Verifier = key.parse().unwrap();
     assert_eq!(verifier.to_string(), key);
     let note = "This is an example message.\n\n\u{2014} example.com/foo \
                 Uw2QOkn8srV1yJGh2VYRlL1Tnagv1YEq6TfXppzi2ONncAlTgK7Ztg1ERYNZXsYjOBH3mFXmRKuwHjG1Yu72IneyaQM=\n";
-    // The signature is valid, but the signed text is no checkpoint.
+    // The signature is valid, but the signed text is not a checkpoint.
     assert_eq!(verifier.open(note), Err(InvalidCheckpoint::Form));
     let other = note.replace("an example", "no example");
     let unsigned = InvalidCheckpoint::Unsigned {
@@ -144,12 +144,12 @@ fn notes_are_read_as_others_write_them() {
     let renamed = key.replace("foo", "bar");
     assert!(
         renamed.parse::<Verifier>().is_err(),
-        "the id is of the name too"
+        "the key ID also covers the name"
     );
 }
 
 #[test]
-fn only_what_was_signed_is_read() {
+fn only_correctly_signed_checkpoints_are_accepted() {
     let (signatory, checkpoint) = (signatory("control-plane.example"), checkpoint());
     let note = signatory.sign(&checkpoint);
     let verifier: Verifier = signatory.verifier().to_string().parse().unwrap();
@@ -185,7 +185,7 @@ fn only_what_was_signed_is_read() {
         ..self::checkpoint()
     };
     assert_eq!(verifier.open(&signatory.sign(&shown)), Ok(shown));
-    // A missing stream would go unnoticed, and a size that no log reaches would take for ever.
+    // A missing stream would go unnoticed, and an impossibly large size would take forever to process.
     let mut lacking = self::checkpoint();
     lacking.trees.remove(&StreamId::Catalogue);
     let mut endless = self::checkpoint();
@@ -200,7 +200,7 @@ fn only_what_was_signed_is_read() {
 }
 
 #[test]
-fn a_log_that_is_otherwise_is_told_from_one_that_is_not_proved() {
+fn a_contradicting_log_is_distinguished_from_an_unproven_one() {
     let before = checkpoint();
     assert_eq!(breaks(&before, &before, &Proofs::new()), []);
     let stream = StreamId::Catalogue;

@@ -1,4 +1,4 @@
-//! What is said about an execution in each state.
+//! Tests for the explanation of an execution in each state.
 
 use std::fmt::Write as _;
 
@@ -14,7 +14,7 @@ fn explained(world: &World) -> Vec<Explained> {
     explained::of(&record)
 }
 
-/// The sentences about a state, and what would move it.
+/// Returns the explanations of a state, each with its suggested next action.
 fn told(world: &World) -> String {
     let mut told = String::new();
     for explained in explained(world) {
@@ -95,7 +95,7 @@ fn every_state_is_explained() {
 }
 
 #[test]
-fn who_paused_it_stands_before_the_other_waits() {
+fn a_pause_is_listed_before_other_waits() {
     let world = given(&[step("a"), step("b"), wait("c", DAY)])
         .says("a", assist())
         .at(SECOND)
@@ -112,7 +112,7 @@ fn who_paused_it_stands_before_the_other_waits() {
 }
 
 #[test]
-fn what_cannot_be_retried_is_not_offered() {
+fn a_retry_is_suggested_only_if_it_is_possible() {
     let failed = given(&[step("a")]).driven().when_failed("a").when_woken(1);
     let cancelled = given(&[step("a")])
         .driven()

@@ -1,4 +1,4 @@
-//! Drafts that do not compile: all their faults at once, each with a code and a place.
+//! Tests for drafts that do not compile. All errors are reported at once, each with a code and a path.
 
 use contracts::events::planner::PlanSource;
 use domain::{
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::kit::{Shop, draft, shop, workspace};
 
-/// The faults as `CODE /path`, in the order in which they are reported.
+/// Returns the findings as `CODE /path`, in the order in which they are reported.
 fn faults_on(shop: &Shop, draft: &Value) -> Vec<String> {
     let source = Source::Draft {
         draft,
@@ -35,7 +35,7 @@ fn check_step<const N: usize>(step: Value, expected: [&str; N]) {
     check(&draft(&[step]), expected);
 }
 
-/// A step `a` with these members beside `id` and `uses`.
+/// Returns a step `a` with these fields in addition to `id` and `uses`.
 fn act(more: &Value) -> Value {
     let mut step = json!({ "id": "a", "uses": "ops/act" });
     step.as_object_mut()
@@ -53,12 +53,12 @@ fn refund(with: &Value) -> Value {
 }
 
 #[test]
-fn a_draft_is_an_object() {
+fn a_draft_must_be_an_object() {
     check(&json!("steps"), ["DRAFT_INVALID "]);
 }
 
 #[test]
-fn a_draft_has_steps_and_nothing_else() {
+fn a_draft_must_have_steps_and_no_other_fields() {
     check(&json!({}), ["STEPS_MISSING /steps"]);
     check(&json!({ "steps": [] }), ["STEPS_MISSING /steps"]);
     check(&json!({ "steps": {} }), ["STEPS_MISSING /steps"]);
@@ -69,7 +69,7 @@ fn a_draft_has_steps_and_nothing_else() {
 }
 
 #[test]
-fn a_draft_has_a_bounded_number_of_steps() {
+fn the_number_of_steps_is_limited() {
     let step = |index: usize| json!({ "id": format!("s{index}"), "uses": "core.echo/echo" });
     let most: Vec<Value> = (0..STEPS_MAX).map(step).collect();
     check(&draft(&most), []);
@@ -78,12 +78,12 @@ fn a_draft_has_a_bounded_number_of_steps() {
 }
 
 #[test]
-fn a_step_is_an_object() {
+fn a_step_must_be_an_object() {
     check_step(json!(1), ["STEP_INVALID /steps/0"]);
 }
 
 #[test]
-fn a_step_has_no_unknown_members() {
+fn unknown_step_fields_are_rejected() {
     check_step(
         act(&json!({ "timeout": 1 })),
         ["UNKNOWN_MEMBER /steps/0/timeout"],
@@ -91,7 +91,7 @@ fn a_step_has_no_unknown_members() {
 }
 
 #[test]
-fn a_step_has_an_id_of_its_own() {
+fn a_step_must_have_a_valid_unique_id() {
     check_step(
         json!({ "uses": "ops/act" }),
         ["STEP_ID_INVALID /steps/0/id"],
@@ -111,7 +111,7 @@ fn a_step_has_an_id_of_its_own() {
 }
 
 #[test]
-fn a_step_says_what_it_uses() {
+fn a_step_must_have_a_valid_uses_field() {
     for uses in [
         json!(null),
         json!("ops"),
@@ -127,7 +127,7 @@ fn a_step_says_what_it_uses() {
 }
 
 #[test]
-fn what_needs_a_step_that_uses_nothing_readable_has_no_fault_of_its_own() {
+fn an_invalid_uses_field_causes_no_findings_in_dependent_steps() {
     let mut after = lookup("b");
     after["needs"] = json!(["a"]);
     check(
@@ -137,7 +137,7 @@ fn what_needs_a_step_that_uses_nothing_readable_has_no_fault_of_its_own() {
 }
 
 #[test]
-fn what_is_needed_is_a_list_of_other_steps() {
+fn needs_must_be_a_list_of_other_steps() {
     check_step(
         act(&json!({ "needs": "a" })),
         ["NEEDS_INVALID /steps/0/needs"],
@@ -160,7 +160,7 @@ fn what_is_needed_is_a_list_of_other_steps() {
 }
 
 #[test]
-fn a_retry_is_bounded() {
+fn invalid_retry_settings_are_rejected() {
     for retry in [
         json!(3),
         json!({ "maxAttempts": 0 }),
@@ -178,7 +178,7 @@ fn a_retry_is_bounded() {
 }
 
 #[test]
-fn a_time_is_bounded() {
+fn invalid_timeouts_are_rejected() {
     for timeout in [json!(0), json!(-1), json!("1"), json!(900_001)] {
         check_step(
             act(&json!({ "timeoutMs": timeout })),
@@ -188,7 +188,7 @@ fn a_time_is_bounded() {
 }
 
 #[test]
-fn a_skill_and_its_action_are_installed() {
+fn the_skill_and_action_must_be_installed() {
     check_step(
         json!({ "id": "a", "uses": "none/act" }),
         ["UNKNOWN_SKILL /steps/0/uses"],
@@ -204,7 +204,7 @@ fn a_skill_and_its_action_are_installed() {
 }
 
 #[test]
-fn a_skill_is_enabled() {
+fn the_skill_must_be_enabled() {
     let mut shop = Shop::stocked();
     shop.disable("ops", None);
     for uses in ["ops/act", "ops@1.0.0/act"] {
@@ -214,7 +214,7 @@ fn a_skill_is_enabled() {
 }
 
 #[test]
-fn inputs_fit_the_action() {
+fn inputs_must_match_the_action_schema() {
     check_step(
         refund(&json!({ "order": "1" })),
         ["INPUT_INVALID /steps/0/with"],
@@ -233,14 +233,14 @@ fn inputs_fit_the_action() {
 }
 
 #[test]
-fn inputs_that_are_known_later_are_not_judged_now() {
+fn inputs_resolved_at_run_time_are_not_validated_at_compile_time() {
     let from = json!({ "$from": "/steps/a/output/total" });
     let with = json!({ "order": { "$secret": "number" }, "minor": from });
     check(&draft(&[lookup("a"), refund(&with)]), []);
 }
 
 #[test]
-fn a_schema_that_cannot_be_used_is_a_fault_of_the_skill() {
+fn an_invalid_schema_is_reported_as_a_skill_error() {
     let mut shop = Shop::stocked();
     let metadata = json!({ "actions": {
         "act": { "input": { "type": 7 }, "output": {}, "effect": "read", "risk": "low" },
@@ -251,7 +251,7 @@ fn a_schema_that_cannot_be_used_is_a_fault_of_the_skill() {
 }
 
 #[test]
-fn steps_do_not_need_each_other_in_a_circle() {
+fn dependency_cycles_are_rejected() {
     let step = |id: &str, needs: &[&str]| json!({ "id": id, "uses": "ops/act", "needs": needs });
     check(
         &draft(&[
@@ -271,7 +271,7 @@ fn steps_do_not_need_each_other_in_a_circle() {
         ]),
         ["CYCLE /steps/0/needs", "CYCLE /steps/2/needs"],
     );
-    // A binding is a need too. The fault of the first step does not move the place of the others.
+    // A binding is also a dependency. The error in the first step does not shift the paths of the others.
     let mut bound = step("b", &[]);
     bound["with"] = json!({ "x": { "$from": "/steps/c/output/y" } });
     check(
@@ -281,7 +281,7 @@ fn steps_do_not_need_each_other_in_a_circle() {
 }
 
 #[test]
-fn a_binding_has_one_of_the_known_forms() {
+fn a_binding_must_have_a_known_form() {
     for with in [
         json!({ "$from": 1 }),
         json!({ "$from": "a/output" }),
@@ -301,7 +301,7 @@ fn a_binding_has_one_of_the_known_forms() {
 }
 
 #[test]
-fn a_binding_names_another_step_and_something_in_its_output() {
+fn a_binding_must_reference_an_existing_output_of_another_step() {
     let x = |from: &str| act(&json!({ "with": { "x": { "$from": from } } }));
     check_step(
         x("/steps/z/output"),
@@ -325,7 +325,7 @@ fn a_binding_names_another_step_and_something_in_its_output() {
 }
 
 #[test]
-fn a_binding_gives_what_the_input_takes() {
+fn a_binding_must_match_the_input_type() {
     let with = |pointer: &str| {
         refund(&json!({
             "order": "1",
@@ -340,7 +340,7 @@ fn a_binding_gives_what_the_input_takes() {
 }
 
 #[test]
-fn a_parameter_stands_in_a_playbook_only() {
+fn parameters_are_only_allowed_in_playbooks() {
     check_step(
         act(&json!({ "with": { "x": { "$param": "/order" } } })),
         ["PARAM_OUTSIDE_PLAYBOOK /steps/0/with/x"],
@@ -356,7 +356,7 @@ fn large_numbers_are_valid_inputs() {
 }
 
 #[test]
-fn a_draft_with_seven_faults_gives_exactly_those_seven() {
+fn a_draft_with_seven_errors_reports_exactly_those_seven() {
     check(
         &draft(&[
             json!({ "id": "a", "uses": "ops/lookup", "with": { "order": 7 } }),
@@ -380,7 +380,7 @@ fn a_draft_with_seven_faults_gives_exactly_those_seven() {
 }
 
 #[test]
-fn findings_say_what_to_do() {
+fn findings_suggest_a_fix() {
     let draft = draft(&[json!({ "id": "a", "uses": "ops/none" })]);
     let source = Source::Draft {
         draft: &draft,
@@ -389,12 +389,12 @@ fn findings_say_what_to_do() {
     let refused = compile(source, &workspace(), &Shop::stocked().catalogue).unwrap_err();
     assert_eq!(
         refused.findings[0].message,
-        "`ops` has no action `none`: it has act, lookup, refund"
+        "skill `ops` has no action `none`; available actions: act, lookup, refund"
     );
 }
 
 #[test]
-fn a_finding_is_the_same_whatever_stands_around_it() {
+fn findings_do_not_depend_on_unrelated_skills() {
     let mut shop = Shop::stocked();
     shop.install("other", "1.0.0", &shop::ops());
     let draft = draft(&[json!({ "id": "a", "uses": "none/act" })]);
@@ -414,7 +414,7 @@ fn inputs_over_the_size_limit_are_rejected() {
 }
 
 #[test]
-fn a_draft_with_more_faults_than_anyone_reads_tells_the_first_ones() {
+fn the_number_of_findings_is_limited() {
     let faults = faults_on(
         &Shop::stocked(),
         &draft(&[act(&json!({ "needs": vec![1; 100_000] }))]),
