@@ -1,7 +1,7 @@
-//! The projector behind a real TCP port, on a log in memory and on a real broker.
+//! Tests of the projector on a real TCP port, with an in-memory log and with a real broker.
 //!
 //! * [`story`]: histories as the deciders write them
-//! * [`world`]: the projector in this process, and its callers
+//! * [`world`]: an in-process projector and its callers
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -10,12 +10,12 @@
     reason = "a test fails by panicking"
 )]
 
-/// Checks answers against the published schemas, like the tests of the command.
+/// Validates responses against the published schemas, as the CLI tests do.
 #[path = "../../controlplane/tests/controlplane_it/conforming.rs"]
-#[allow(dead_code, reason = "events are held against it there")]
+#[allow(dead_code, reason = "only the CLI tests validate events")]
 mod conforming;
 #[path = "../../../shared/contracts/tests/contracts/reference/fixture.rs"]
-#[allow(dead_code, reason = "answers are all that is held against it here")]
+#[allow(dead_code, reason = "these tests validate only responses")]
 mod reference;
 
 mod projector_it {

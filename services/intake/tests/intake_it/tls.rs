@@ -1,4 +1,4 @@
-//! Intake with encrypted connections, both its own and those to the broker.
+//! Intake with TLS, both for incoming connections and for its connection to the broker.
 
 use std::{
     net::SocketAddr,
@@ -48,7 +48,7 @@ use crate::{
 
 const HERE: [&str; 2] = ["127.0.0.1", "localhost"];
 
-/// The authority that a caller trusts, and the certificate that it shows.
+/// A TLS client: the CA that it trusts and the certificate that it presents.
 #[derive(Clone)]
 struct Client {
     authority: PathBuf,
@@ -92,7 +92,7 @@ impl Client {
             .await
     }
 
-    /// Returns `None` if the connection fails or ends without an answer.
+    /// Returns `None` if the connection fails or closes without a response.
     async fn ask(&self, address: SocketAddr, head: &str, body: &str) -> Option<Answer> {
         let mut stream = self.connect(address).await.ok()?;
         let length = body.len();
@@ -117,7 +117,7 @@ impl Client {
             }
         };
         let asked = tokio::time::timeout(Duration::from_secs(30), asking).await;
-        assert!(asked.is_ok(), "it never is");
+        assert!(asked.is_ok(), "timed out waiting for the health check");
     }
 }
 
@@ -150,7 +150,7 @@ impl Place {
     }
 }
 
-/// A broker that takes encrypted connections from clients with a certificate.
+/// Starts a broker that requires TLS with client certificates.
 async fn broker(place: &Place) -> (NatsServer, String, BrokerTls) {
     let own = place.issue("broker");
     let shown = |path: &Path| path.display().to_string();
@@ -177,7 +177,7 @@ fn intake(directory: &Path, settings: &[(&str, &Path)]) -> Process {
 }
 
 #[tokio::test]
-async fn from_the_caller_to_the_broker_everything_is_encrypted() {
+async fn connections_from_the_caller_to_the_broker_are_encrypted() {
     let place = Place::new();
     let (_server, url, tls) = broker(&place).await;
     let installer = ConnectOptions::new(&url, "installer")
@@ -221,7 +221,7 @@ async fn from_the_caller_to_the_broker_everything_is_encrypted() {
     let refused = client.ask(address, &head(&token("x")), &body).await;
     refused.unwrap().is(Code::Unauthenticated);
 
-    process.line("serves operations over NATS").await;
+    process.line("serving operations over NATS").await;
     let sam = Caller::connect_over(
         &url,
         tls.clone(),
@@ -233,8 +233,7 @@ async fn from_the_caller_to_the_broker_everything_is_encrypted() {
     .unwrap();
     assert_eq!(submitted_over_nats(&sam, "key").await, 201);
 
-    // A client that does not encrypt gets no answer, and a client that trusts another authority
-    // does not ask.
+    // A plaintext client gets no response, and a client that trusts a different CA never sends its request.
     let mut plain = TcpStream::connect(address).await.unwrap();
     plain
         .write_all(b"GET /healthz HTTP/1.1\r\n\r\n")
@@ -248,7 +247,7 @@ async fn from_the_caller_to_the_broker_everything_is_encrypted() {
 }
 
 #[tokio::test]
-async fn a_broker_is_not_trusted_without_its_authority_nor_asked_in_the_clear() {
+async fn broker_connection_requires_a_trusted_ca_and_never_falls_back_to_plaintext() {
     let place = Place::new();
     let (server, url, tls) = broker(&place).await;
     let connects = async |url: &str, tls: BrokerTls| {
@@ -262,7 +261,7 @@ async fn a_broker_is_not_trusted_without_its_authority_nor_asked_in_the_clear() 
         }
     };
     assert!(connects(&url, tls.clone()).await);
-    // The address need not ask for encryption, because the certificate files have no other use.
+    // The URL does not need the `tls:` scheme, because configuring certificate files implies TLS.
     assert!(connects(&server.url(), tls.clone()).await);
     let other = Place::new();
     let stranger = BrokerTls {
@@ -284,12 +283,12 @@ async fn a_broker_is_not_trusted_without_its_authority_nor_asked_in_the_clear() 
     assert!(connects(&plain.url(), BrokerTls::default()).await);
     assert!(
         !connects(&plain.url(), tls).await,
-        "no password in the clear"
+        "the password must not be sent in plaintext"
     );
 }
 
 #[tokio::test]
-async fn a_certificate_changes_without_a_restart() {
+async fn certificate_reloads_without_a_restart() {
     let (old, new) = (Place::new(), Place::new());
     let own = old.issue("own");
     let files = Files {
@@ -313,7 +312,7 @@ async fn a_certificate_changes_without_a_restart() {
 }
 
 #[tokio::test]
-async fn where_certificates_are_asked_for_nobody_is_heard_without_one() {
+async fn mutual_tls_rejects_clients_without_a_trusted_certificate() {
     let (place, other) = (Place::new(), Place::new());
     let own = place.issue("own");
     let files = Files {
@@ -330,10 +329,9 @@ async fn where_certificates_are_asked_for_nobody_is_heard_without_one() {
     assert_eq!(client.health(address).await, Some(200));
 }
 
-/// A client that is slow with its handshake, or never begins it, holds its place only for a short
-/// time.
+/// A client that is slow to complete its handshake, or never starts it, holds a connection slot only briefly.
 #[tokio::test]
-async fn who_does_not_greet_is_let_go() {
+async fn stalled_tls_handshake_times_out() {
     let place = Place::new();
     let own = place.issue("own");
     let files = Files {
@@ -351,14 +349,14 @@ async fn who_does_not_greet_is_let_go() {
     let mut silent = TcpStream::connect(address).await.unwrap();
     let mut slow = TcpStream::connect(address).await.unwrap();
     slow.write_all(&[0x16, 0x03]).await.unwrap();
-    // Both places are taken until their connections are closed.
+    // Both slots are occupied until the server closes these connections.
     let client = Client::trusting(&place.ca);
     assert_eq!(client.health(address).await, Some(200));
     for stream in [&mut silent, &mut slow] {
         let mut read = Vec::new();
         let _ = stream.read_to_end(&mut read).await;
     }
-    // A client that completes the handshake and asks nothing is closed too.
+    // A client that completes the handshake but sends no request is also disconnected.
     let mut idle = client.connect(address).await.unwrap();
     let mut read = Vec::new();
     let _ = idle.read_to_end(&mut read).await;
@@ -379,7 +377,7 @@ async fn serve(files: Files, bounds: Bounds) -> SocketAddr {
 }
 
 #[tokio::test]
-async fn what_cannot_be_encrypted_is_not_served_and_the_reason_is_said() {
+async fn invalid_tls_configuration_prevents_startup_with_the_reason() {
     let place = Place::new();
     let (one, other) = (place.issue("one"), place.issue("other"));
     let (empty, nowhere) = (place.path("empty"), place.path("nowhere"));
@@ -397,18 +395,21 @@ async fn what_cannot_be_encrypted_is_not_served_and_the_reason_is_said() {
         (&[(ca, &place.ca)], "`CONTROL_PLANE_TLS_CERT_FILE` is not"),
         (
             &[(cert, &one.cert), (key, &other.key)],
-            "do not fit together",
+            "does not match the key",
         ),
         (&[(cert, &one.cert), (key, &nowhere)], "nowhere"),
         (&[(cert, &nowhere), (key, &one.key)], "nowhere"),
         (
             &[(cert, &one.cert), (key, &one.cert)],
-            "holds no private key",
+            "does not contain a PEM private key",
         ),
-        (&[(cert, &empty), (key, &one.key)], "holds no certificate"),
+        (
+            &[(cert, &empty), (key, &one.key)],
+            "does not contain a PEM certificate",
+        ),
         (
             &[(cert, &one.cert), (key, &one.key), (ca, &empty)],
-            "holds no certificate",
+            "does not contain a PEM certificate",
         ),
         (
             &[(names::NATS_CERT_FILE, &one.cert)],
@@ -425,11 +426,12 @@ async fn what_cannot_be_encrypted_is_not_served_and_the_reason_is_said() {
         process.line(reason).await;
         assert!(!process.wait(Duration::from_secs(30)).await.success());
     }
-    // Plaintext is served if the operator states that something else encrypts. The log warns about
-    // it.
+    // Plaintext is served, with a warning, if the operator declares that traffic is encrypted elsewhere.
     let allowed = [(listen, everywhere), (plaintext, Path::new("allow"))];
     let process = intake(place.directory.path(), &allowed);
-    process.line("tokens are taken WITHOUT ENCRYPTION").await;
+    process
+        .line("accepting tokens from other hosts WITHOUT ENCRYPTION")
+        .await;
     let with_tls = [(listen, everywhere), (cert, &*one.cert), (key, &*one.key)];
     let process = intake(place.directory.path(), &with_tls);
     process.line("certificate loaded").await;

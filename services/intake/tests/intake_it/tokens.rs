@@ -1,4 +1,4 @@
-//! Tokens that identity providers sign: which are let in, and as which principal.
+//! Tokens signed by identity providers: which are accepted, and which principal they map to.
 
 use contracts::{facts::ActorType, problem::Code};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn a_good_token_is_let_in_as_its_claims_say() {
+async fn valid_token_authenticates_the_principal_in_its_claims() {
     let keys = keys();
     let gate = Gate::with_keys(&key_set(&keys)).await;
     for key in &keys {
@@ -36,7 +36,7 @@ async fn a_good_token_is_let_in_as_its_claims_say() {
             .contains(&json!("intent.submit"))
     );
 
-    // Different claims give different principals, whatever characters they contain.
+    // Distinct subjects map to distinct principals, whatever characters they contain.
     for (sub, id) in [
         ("auth0|123", "kc:auth0+7C123"),
         ("auth0+7C123", "kc:auth0+2B7C123"),
@@ -74,12 +74,12 @@ async fn a_good_token_is_let_in_as_its_claims_say() {
             .await
             .ok();
     }
-    // The tokens of the principals file stay valid beside them.
+    // Tokens from the principals file remain valid too.
     gate.submit(&token("sam")).await.ok();
 }
 
 #[tokio::test]
-async fn what_is_not_mapped_is_not_granted_and_no_agent_votes() {
+async fn only_mapped_claims_confer_grants_and_agents_cannot_vote() {
     let keys = keys();
     let gate = Gate::with_keys(&key_set(&keys)).await;
     let ed = &keys[2];
@@ -90,13 +90,13 @@ async fn what_is_not_mapped_is_not_granted_and_no_agent_votes() {
             roles(json!(["admin", "intent.submit", "submitter"])),
         ),
         ("no roles", without("realm_access")),
-        ("odd roles", roles(json!({ "cp-submit": true }))),
-        ("odd names", roles(json!([7, null, ["cp-submit"]]))),
+        ("roles as an object", roles(json!({ "cp-submit": true }))),
+        ("non-string roles", roles(json!([7, null, ["cp-submit"]]))),
     ] {
         let answer = gate.submit(&ed.token(&few)).await;
         assert_eq!(answer.status, 403, "{case}: {answer:#?}");
     }
-    // The claim `scope` has this form: one text.
+    // A single space-separated string, as in the `scope` claim, also works.
     gate.submit(&ed.token(&roles(json!("openid cp-submit"))))
         .await
         .ok();
@@ -129,7 +129,7 @@ async fn what_is_not_mapped_is_not_granted_and_no_agent_votes() {
     );
 }
 
-/// The name of the provider stands before each id and keeps the principals apart.
+/// Each ID is prefixed with the provider's name, which keeps the principals distinct.
 #[tokio::test]
 async fn two_providers_have_no_principal_in_common() {
     let (one, other) = (SigningKey::ed25519("k", 1), SigningKey::ed25519("k", 2));
@@ -149,24 +149,27 @@ async fn two_providers_have_no_principal_in_common() {
         (&first["id"], &second["id"]),
         (&json!("one:maria"), &json!("two:maria"))
     );
-    gate.refuses("not its key", &one.token(&of("https://two")), "signature")
-        .await;
+    gate.refuses(
+        "another provider's key",
+        &one.token(&of("https://two")),
+        "signature",
+    )
+    .await;
 }
 
-/// The broker knows only the principals of the file. The subject identifies them, so there is no
-/// token.
+/// The broker knows only the principals in the principals file. The subject identifies them, so no token is sent.
 #[tokio::test]
-async fn over_nats_it_is_the_principals_of_the_file_who_ask() {
+async fn nats_callers_are_the_principals_from_the_file() {
     let keys = keys();
     let gate = Gate::with_keys(&key_set(&keys)).await;
-    gate.process.line("serves operations over NATS").await;
+    gate.process.line("serving operations over NATS").await;
     let sam = crate::process::caller_of(&gate.world, "sam").await;
     assert_eq!(crate::process::submitted_over_nats(&sam, "k").await, 201);
 }
 
-/// Nobody can say later what such a principal may still do.
+/// The grants of such a principal cannot be determined later, when the schedule runs.
 #[tokio::test]
-async fn whoever_only_a_provider_vouches_for_owns_no_schedule() {
+async fn principal_known_only_from_a_provider_cannot_own_a_schedule() {
     let keys = keys();
     let gate = Gate::with_keys(&key_set(&keys)).await;
     let hourly = json!({

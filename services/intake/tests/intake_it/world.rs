@@ -1,5 +1,5 @@
-//! Intake on a log. The other services are represented by their deciders, driven by the same loop
-//! as the real ones. Nothing that the executor would dispatch is dispatched.
+//! Intake on an event log. The other services are represented by their deciders, driven by the same loop as in
+//! production. No step is actually dispatched.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -68,10 +68,10 @@ pub const WORKSPACE: &str = "acme";
 /// The workspace that only `eve` belongs to.
 pub const ELSEWHERE: &str = "elsewhere";
 
-/// A principal that may ask in every name, and shares the account of the services.
+/// A broker user that can publish requests as any principal, and shares the services' account.
 pub const NEIGHBOUR: &str = "neighbour";
 
-/// Long enough for a busy machine, and short enough for tests in which nobody answers.
+/// Long enough for a busy machine, and short enough for tests in which no outcome arrives.
 pub const OUTCOME_WITHIN: Duration = Duration::from_secs(8);
 
 pub struct World {
@@ -83,14 +83,14 @@ pub struct World {
     pub broker: Option<NatsServer>,
 }
 
-/// The other services that take part.
+/// Which other services run.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Others {
     All,
     None,
 }
 
-/// The settings of intake, and the services around it.
+/// The settings of intake and the surrounding services.
 #[derive(Clone, Copy)]
 struct Settings {
     others: Others,
@@ -125,7 +125,7 @@ impl Settings {
 }
 
 impl World {
-    /// Starts all services on a log in memory.
+    /// Starts all services on an in-memory log.
     pub async fn new() -> Self {
         Self::on(&memory()).await
     }
@@ -167,7 +167,7 @@ impl World {
         Self::with(&each(log), Settings::alone()).await
     }
 
-    /// Starts all services on a real broker, on which each has only its own permissions.
+    /// Starts all services on a real broker, each with only its own permissions.
     pub async fn on_broker() -> Self {
         let broker = broker().await;
         let mut journals = Journals::new();
@@ -177,7 +177,7 @@ impl World {
             journals.insert(service, Arc::new(journal));
         }
         let settings = Settings {
-            // Only the binary serves requests over NATS there.
+            // On a real broker, only the binary serves requests over NATS.
             over_nats: false,
             ..Settings::default()
         };
@@ -238,7 +238,7 @@ impl World {
         }
     }
 
-    /// Sends a request of `who`, with additional headers.
+    /// Sends a request as `who`, with additional headers.
     pub async fn ask_with(
         &self,
         who: &str,
@@ -312,7 +312,7 @@ impl World {
         self.append(&aggregate, state.head(), service, event).await;
     }
 
-    /// Stores what follows the event at `head`.
+    /// Appends an event after `head`.
     pub async fn append(
         &self,
         aggregate: &AggregateId,
@@ -339,7 +339,7 @@ impl Drop for World {
     }
 }
 
-/// The view that each service has of one log.
+/// Each service's handle to the same log.
 type Journals = BTreeMap<Service, Arc<dyn Journal>>;
 
 pub fn memory() -> MemoryJournal {
@@ -359,7 +359,7 @@ async fn broker() -> NatsServer {
     server
 }
 
-/// Makes the log's streams, and the inbox of [`WORKSPACE`].
+/// Creates the log's streams and the inbox of [`WORKSPACE`].
 pub async fn install_on(options: &ConnectOptions) {
     install_with(options, [WORKSPACE.parse().unwrap()].into()).await;
 }
@@ -372,8 +372,7 @@ pub async fn install_with(options: &ConnectOptions, inboxes: BTreeSet<WorkspaceI
     install(options, wanted).await.unwrap();
 }
 
-/// A broker on which each service and each principal has only its own permissions. It has no
-/// streams yet.
+/// Starts a broker on which each service and principal has only its own permissions. It has no streams yet.
 pub async fn broker_with(tls: Option<ServerTls>) -> NatsServer {
     let user = |name: &str, permissions| User {
         name: name.to_owned(),
@@ -430,7 +429,7 @@ fn host(service: Service, journal: &Arc<dyn Journal>, shutdown: &CancellationTok
     ))
 }
 
-/// The token of a principal: not random, because it guards nothing.
+/// Returns a principal's token. It is deterministic, because it protects nothing.
 pub fn token(who: &str) -> String {
     principals::token(*Digest::of(who.as_bytes()).bytes())
 }
@@ -464,9 +463,9 @@ const OPERATING: [&str; 4] = [
     "incident.resolve",
 ];
 
-/// The principals of the tests. `sam` may do everything but vote, `ada` and `bob` vote, `olga`
-/// operates, `tom` and `ivy` own schedules, `proxy` acts for others, `bot` is an agent, `llm` only
-/// drafts, `guest` may do nothing, `eve` is elsewhere, `old` has expired.
+/// Returns the test principals. `sam` can do everything except vote, `ada` and `bob` vote, `olga` is an operator,
+/// `tom` and `ivy` own schedules, `proxy` acts for others, `bot` is an agent, `llm` only drafts, `guest` has no
+/// grants, `eve` is in another workspace, and the credential of `old` has expired.
 pub fn everybody() -> Document {
     let mut old = credential("old", "user", WORKSPACE, &COMMANDS);
     old.not_after = Some(Timestamp::from_millis(1_000_000));
@@ -509,8 +508,8 @@ pub fn everybody() -> Document {
     }
 }
 
-/// Waits until the next millisecond. The same request makes the same bytes within one millisecond,
-/// and the log cannot tell the second one from a repeated append.
+/// Waits until the next millisecond. Identical requests within one millisecond produce identical bytes, and the log
+/// cannot distinguish the second from a retried append.
 pub async fn a_moment() {
     tokio::time::sleep(Duration::from_millis(2)).await;
 }

@@ -1,4 +1,5 @@
-//! Archives events that have left the live window, with kill -9 at every stage. Readers see no difference.
+//! Archiving of events that have left the live window, with `kill -9` at every stage. Readers must see no
+//! difference.
 
 use std::{path::PathBuf, process::Command, sync::Arc, time::Duration};
 
@@ -39,7 +40,7 @@ struct World {
     broker: Broker,
     story: Story,
     all: Vec<ExecutionId>,
-    /// The deliveries that each service has yet to see.
+    /// The deliveries that each service has not consumed yet.
     unseen: Vec<(EventName, Box<dyn Deliveries>)>,
     seeing: JoinSet<()>,
 }
@@ -59,7 +60,7 @@ impl World {
         world
     }
 
-    /// Creates a world in which no service has seen an event yet.
+    /// Creates a world in which no service has consumed an event yet.
     async fn unseen() -> Self {
         let broker = Broker::with(InstallOptions {
             archive_window: WindowSize::try_new(WINDOW).unwrap(),
@@ -91,7 +92,7 @@ impl World {
         }
     }
 
-    /// Lets services see the matching events: those already stored, and all that follow.
+    /// Starts consuming the matching events, both stored and future ones.
     fn see(&mut self, which: impl Fn(EventName) -> bool) {
         let (seen, unseen) = std::mem::take(&mut self.unseen)
             .into_iter()
@@ -110,7 +111,7 @@ impl World {
         self.broker.directory.path().join(name)
     }
 
-    /// Starts a projector that archives.
+    /// Starts a projector with archiving enabled.
     fn archiver(&self, name: &str, more: &[(&str, String)]) -> Process {
         let password = self.database("archiver.password");
         std::fs::write(&password, "any: this broker asks nobody").unwrap();
@@ -137,7 +138,7 @@ impl World {
     }
 
     async fn until_purged(&self, projectors: &[&Process], sequence: u64) {
-        // A projector that was killed may have purged everything before.
+        // A previously killed projector may already have purged everything.
         if self.first_live().await != json!(sequence + 1) {
             let said = format!("sequence={sequence}");
             let lines = projectors.iter().map(|it| Box::pin(it.line(&said)));
@@ -197,7 +198,7 @@ impl World {
 async fn killed_at(failpoint: &str) {
     let world = World::new().await;
     let plain = world.broker.projector("plain");
-    plain.line("NOTHING IS ARCHIVED").await;
+    plain.line("ARCHIVING IS DISABLED").await;
     let before = world.seen(&plain).await;
     assert_eq!(before.list.as_array().unwrap().len(), world.all.len());
     plain.kill9().await;
@@ -214,48 +215,48 @@ async fn killed_at(failpoint: &str) {
     let status = doomed.wait(Duration::from_mins(1)).await;
     assert!(
         !status.success() && mark.exists(),
-        "it was not killed there: {status}; the binaries need `--features failpoints`"
+        "the process was not killed at the failpoint: {status}; the binaries need `--features failpoints`"
     );
     let again = world.archiver("again", &[]);
     world.until_purged(&[&again], purged).await;
     assert_eq!(world.seen(&again).await, before);
     again.term();
     assert!(again.wait(Duration::from_secs(20)).await.success());
-    // This read model was built from archived and from live events.
+    // This read model was built from both archived and live events.
     let stored = Broker::stored_in(&world.database("again.db")).await;
     let end = i64::try_from(end).unwrap();
     assert_eq!(stored["CONTROL_PLANE_00"], (end, 1, end));
 }
 
 #[tokio::test]
-async fn killed_between_two_parts() {
+async fn archiving_recovers_from_a_kill_between_two_parts() {
     killed_at("archive-part-written").await;
 }
 
 #[tokio::test]
-async fn killed_between_the_parts_and_their_seal() {
+async fn archiving_recovers_from_a_kill_between_the_parts_and_the_seal() {
     killed_at("archive-parts-written").await;
 }
 
 #[tokio::test]
-async fn killed_when_a_window_is_sealed() {
+async fn archiving_recovers_from_a_kill_after_sealing_a_window() {
     killed_at("archive-sealed").await;
 }
 
 #[tokio::test]
-async fn killed_when_a_window_is_verified() {
+async fn archiving_recovers_from_a_kill_after_verifying_a_window() {
     killed_at("archive-verified").await;
 }
 
 #[tokio::test]
-async fn killed_when_a_window_is_purged() {
+async fn archiving_recovers_from_a_kill_after_purging_a_window() {
     killed_at("archive-purged").await;
 }
 
-/// Each projector archives as the log grows, woken by the events it reads. None waits for windows that are
+/// Each projector archives as the log grows, triggered by the events it reads. None waits for windows that are
 /// already purged.
 #[tokio::test]
-async fn several_projectors_archive_what_comes() {
+async fn several_projectors_archive_concurrently_as_the_log_grows() {
     let world = World::new().await;
     let projectors: Vec<_> = (0..3)
         .map(|index| world.archiver(&format!("projector-{index}"), &[]))
@@ -289,12 +290,12 @@ async fn several_projectors_archive_what_comes() {
     }
 }
 
-/// Events stay live until every service has seen them, and are then purged.
+/// Events stay live until every service has consumed them, and are then purged.
 #[tokio::test]
-async fn what_a_service_has_yet_to_see_stays_live() {
+async fn unconsumed_events_are_not_purged() {
     let mut world = World::unseen().await;
     let projector = world.archiver("projector", &[]);
-    projector.line("a consumer holds up the purge").await;
+    projector.line("purge is blocked by a consumer").await;
     let purged = World::purged_of(world.end().await);
     let everywhere = [
         EventName::IntentReceived,
@@ -313,10 +314,10 @@ fn says(process: &Process, text: &str) -> bool {
     process.output().iter().any(|line| line.contains(text))
 }
 
-/// The archive was changed by someone else. The projector does not seal over the change, purges nothing, and
-/// raises an incident. Everything else goes on.
+/// If the archive was modified externally, the projector does not seal it, purges nothing, and raises an incident.
+/// Everything else keeps working.
 #[tokio::test]
-async fn an_archive_that_says_otherwise_is_an_incident_and_stops_nothing_else() {
+async fn archive_mismatch_raises_an_incident_and_stops_only_archiving() {
     let world = World::new().await;
     let aggregate = world.story.aggregate(world.all[1]);
     let part = aggregate
@@ -330,7 +331,7 @@ async fn an_archive_that_says_otherwise_is_an_incident_and_stops_nothing_else() 
     assert!(answer.get("error").is_none(), "{answer}");
     let before = world.end().await;
     let projector = world.archiver("projector", &[]);
-    let said = projector.line("nothing more of the stream is purged").await;
+    let said = projector.line("purging is suspended for this stream").await;
     assert!(said.contains(&format!("{part}.1")), "{said}");
     let incidents = AggregateId::incident(aggregate.workspace().clone(), aggregate.id());
     let (beginning, scope) = (Positions::beginning(), Scope::Aggregate(incidents));
@@ -357,7 +358,7 @@ async fn an_archive_that_says_otherwise_is_an_incident_and_stops_nothing_else() 
 }
 
 #[tokio::test]
-async fn a_live_window_that_makes_no_sense_is_refused() {
+async fn invalid_live_window_settings_are_rejected() {
     let broker = Broker::start().await;
     for (name, value) in [
         (names::LIVE_AGE, "soon"),
@@ -368,6 +369,8 @@ async fn a_live_window_that_makes_no_sense_is_refused() {
         let projector = broker.projector_with("refused", &database, &[(name, value.to_owned())]);
         let ended = projector.wait(Duration::from_secs(20)).await;
         assert!(!ended.success());
-        projector.line(&format!("`{name}` is `{value}`")).await;
+        projector
+            .line(&format!("invalid value `{value}` for `{name}`"))
+            .await;
     }
 }

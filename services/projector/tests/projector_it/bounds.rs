@@ -1,5 +1,4 @@
-//! The limits on what readers of feeds may take, each and together: memory, time of the read model, and turns
-//! to read stored events.
+//! Individual and shared limits on feed readers: memory, read model time, and turns to read stored events.
 
 use std::{fmt::Write as _, sync::Arc, time::Duration};
 
@@ -67,7 +66,7 @@ fn send(watches: &Watches, recorded: &Recorded, bytes: usize) {
 }
 
 #[tokio::test]
-async fn who_does_not_read_is_let_go_by_the_bytes_that_wait() {
+async fn slow_reader_is_dropped_when_its_buffer_exceeds_the_limit() {
     let world = World::new();
     let (aggregate, recorded) = received(&world.story, 1).await.remove(0);
     let watches = Watches::default();
@@ -78,10 +77,10 @@ async fn who_does_not_read_is_let_go_by_the_bytes_that_wait() {
         assert!(reads.next().await.is_ok());
     }
     assert_eq!(does_not.next().await.err(), Some(FellBehind));
-    // An event that is larger than the limit is delivered all the same.
+    // A single event that exceeds the limit is still delivered.
     send(&watches, &recorded, 30 * MIB);
     assert!(reads.next().await.is_ok());
-    // These are few bytes, but too many events.
+    // These events are small, but there are too many.
     for _ in 0..2_000 {
         send(&watches, &recorded, 1);
     }
@@ -89,7 +88,7 @@ async fn who_does_not_read_is_let_go_by_the_bytes_that_wait() {
 }
 
 #[tokio::test]
-async fn what_waits_for_all_together_is_bounded_and_who_has_the_most_to_read_goes_first() {
+async fn total_buffer_is_bounded_and_the_reader_furthest_behind_is_dropped_first() {
     let world = World::new();
     let executions = received(&world.story, 13).await;
     let watches = Watches::default();
@@ -97,7 +96,7 @@ async fn what_waits_for_all_together_is_bounded_and_who_has_the_most_to_read_goe
         .iter()
         .map(|(aggregate, _)| watches.of_execution(aggregate))
         .collect();
-    // All executions are in one workspace. An event that waits for two readers counts once.
+    // All executions are in one workspace. An event buffered for two readers counts once.
     for (index, (_, recorded)) in executions.iter().enumerate() {
         for _ in 0..(if index == 5 { 6 } else { 5 }) {
             send(&watches, recorded, MIB);
@@ -113,7 +112,7 @@ async fn what_waits_for_all_together_is_bounded_and_who_has_the_most_to_read_goe
 }
 
 #[tokio::test]
-async fn an_event_that_two_wait_for_counts_once() {
+async fn event_buffered_for_several_readers_counts_once() {
     let world = World::new();
     let (aggregate, recorded) = received(&world.story, 1).await.remove(0);
     let watches = Watches::default();
@@ -130,7 +129,7 @@ async fn an_event_that_two_wait_for_counts_once() {
 }
 
 #[tokio::test]
-async fn an_event_that_nobody_waits_for_weighs_nothing() {
+async fn event_without_readers_does_not_count_toward_the_limit() {
     let world = World::new();
     let executions = received(&world.story, 2).await;
     let (read, unread) = (&executions[0], &executions[1]);
@@ -143,7 +142,7 @@ async fn an_event_that_nobody_waits_for_weighs_nothing() {
 
 /// All events are in one batch, and their reader keeps reading.
 #[tokio::test]
-async fn a_large_event_after_a_small_one_finds_its_reader_ready() {
+async fn large_event_after_a_small_one_does_not_drop_an_active_reader() {
     let world = World::new();
     let (aggregate, recorded) = received(&world.story, 1).await.remove(0);
     let feeds = Feeds::default();
@@ -154,7 +153,7 @@ async fn a_large_event_after_a_small_one_finds_its_reader_ready() {
         }
         Ok::<_, FellBehind>(())
     });
-    // The reader must be waiting before the events come.
+    // The reader must be waiting before the events are published.
     tokio::task::yield_now().await;
     let stream = world.journal.stream_count().stream_of(&aggregate);
     let mut entries = Vec::new();
@@ -169,7 +168,7 @@ async fn a_large_event_after_a_small_one_finds_its_reader_ready() {
     assert_eq!(reading.await.unwrap(), Ok(()));
 }
 
-/// Adds rows that no reader asks for to the workspace, after the existing ones.
+/// Appends filler rows to the workspace's events.
 async fn padded(world: &World, stream: StreamId, rows: u32) {
     // The projector has to store the real events first, so that the new rows follow them.
     let projector = world.projector().await;
@@ -194,7 +193,7 @@ async fn padded(world: &World, stream: StreamId, rows: u32) {
 }
 
 #[tokio::test]
-async fn a_page_looks_at_so_many_events_and_says_how_far_it_has_looked() {
+async fn page_scans_a_bounded_number_of_events_and_reports_its_progress() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     world.story.submitted(Mode::Autonomous, &echo()).await;
@@ -228,10 +227,9 @@ async fn a_page_looks_at_so_many_events_and_says_how_far_it_has_looked() {
     }
 }
 
-/// The pages are full. Each would count the range anew from its own start if the end of the range were not
-/// kept.
+/// The pages are full. If the end of the scan range were not kept, each page would recompute it from its own start.
 #[tokio::test]
-async fn how_far_pages_look_is_kept_until_one_has_come_there() {
+async fn scan_range_is_kept_across_pages_until_it_is_exhausted() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     padded(&world, StreamId::Log(0), 2 * LOOKED_AT_MAX + 5).await;
@@ -259,7 +257,7 @@ async fn how_far_pages_look_is_kept_until_one_has_come_there() {
 }
 
 #[tokio::test]
-async fn who_asks_for_what_is_rare_hears_how_far_it_is() {
+async fn feed_with_a_selective_filter_reports_its_progress() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let before = world.story.end().await;
@@ -283,7 +281,7 @@ async fn who_asks_for_what_is_rare_hears_how_far_it_is() {
     let first: Positions = ids.next().unwrap().parse().unwrap();
     let last: Positions = ids.next_back().unwrap().parse().unwrap();
     assert!(last.covers(&first) && last != first, "{said}");
-    // The wanted event is sent too, as soon as it is stored.
+    // The matching event is sent as soon as it is stored.
     world.story.cancel(id).await;
     while !said.contains("execution.cancel.requested") {
         let read = stream.read(&mut piece).await.unwrap();
@@ -293,9 +291,9 @@ async fn who_asks_for_what_is_rare_hears_how_far_it_is() {
     projector.stop().await;
 }
 
-/// The readers take nothing, and stay in the middle of the stored events.
+/// The readers consume nothing, so they stall partway through the stored events.
 #[tokio::test]
-async fn who_reads_too_much_of_what_was_at_once_waits_and_others_do_not() {
+async fn catch_up_feeds_are_limited_per_principal() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let long = world.story.long(600).await;
@@ -326,13 +324,14 @@ async fn who_reads_too_much_of_what_was_at_once_waits_and_others_do_not() {
         Caller::refused(&answer, 429, "RATE_LIMITED");
         let detail = answer.1["detail"].as_str().unwrap();
         assert!(
-            detail.contains("16 feeds") && detail.contains("one principal"),
+            detail.contains("reading past events (the limit is 16 ")
+                && detail.contains("per principal"),
             "{detail}"
         );
     }
     let mut other = projector.caller(AUDITOR).open(&of_one, None).await;
     assert!(other.next().await.is_some());
-    // Readers that leave make room for others.
+    // Disconnecting readers frees their turns.
     drop(readers);
     let limit = Duration::from_secs(20);
     let opens = async {
@@ -344,13 +343,13 @@ async fn who_reads_too_much_of_what_was_at_once_waits_and_others_do_not() {
         }
     };
     let opened = tokio::time::timeout(limit, opens).await;
-    assert!(opened.expect("there is room again").is_some());
+    assert!(opened.expect("a turn should become free").is_some());
     projector.stop().await;
 }
 
-/// The limit holds however slowly the readers read. Live events take no turn.
+/// The limit holds however slow the readers are. Live events do not need a turn.
 #[tokio::test]
-async fn a_workspace_whose_readers_take_nothing_leaves_turns_to_others() {
+async fn stalled_readers_in_one_workspace_leave_turns_for_others() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let ours = world.story.long(600).await;
@@ -377,7 +376,8 @@ async fn a_workspace_whose_readers_take_nothing_leaves_turns_to_others() {
     let answer: serde_json::Value = response.json().await.unwrap();
     let detail = answer["detail"].as_str().unwrap();
     assert!(
-        detail.contains("24 feeds") && detail.contains("one workspace"),
+        detail.contains("reading past events (the limit is 24 ")
+            && detail.contains("per workspace"),
         "{detail}"
     );
     let path = format!("/v1/executions/{}/events", theirs.id);
@@ -392,7 +392,7 @@ async fn a_workspace_whose_readers_take_nothing_leaves_turns_to_others() {
 }
 
 #[tokio::test]
-async fn what_comes_before_an_event_that_was_told_is_in_the_read_model() {
+async fn read_model_returns_the_head_before_each_event() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let long = world.story.long(1).await;
@@ -414,18 +414,18 @@ async fn what_comes_before_an_event_that_was_told_is_in_the_read_model() {
         let found = reader.head_before(&aggregate, position).await.unwrap();
         assert_eq!(found, before);
         before = Some(recorded.head());
-        // The position says nothing about another execution.
+        // The position yields nothing for another execution.
         let found = reader.head_before(&other, position).await.unwrap();
         assert_eq!(found, None);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_page_that_is_not_taken_is_let_go_of_and_others_have_its_turn() {
+async fn unconsumed_page_expires_and_releases_its_turn() {
     let places = Arc::new(Places::default());
     let metrics = Metrics::new(Service::Projector, Timestamp::from_millis(0));
     let Ok(place) = places.take(&principal("ann"), &metrics) else {
-        panic!("there is a place");
+        panic!("a slot should be free");
     };
     let mut pages = Vec::new();
     for _ in 0..16 {
@@ -433,7 +433,7 @@ async fn a_page_that_is_not_taken_is_let_go_of_and_others_have_its_turn() {
         pages.push(Page::new([1, 2].into(), turn));
     }
     assert!(place.first_turn().await.is_err());
-    // A turn is free once the whole page is taken.
+    // A turn is released once the whole page is consumed.
     let mut told = pages.remove(0);
     for next in [Some(1), Some(2)] {
         assert_eq!(told.pop(), Ok(next));
@@ -441,7 +441,7 @@ async fn a_page_that_is_not_taken_is_let_go_of_and_others_have_its_turn() {
     }
     assert_eq!(told.pop(), Ok(None));
     drop(place.first_turn().await.ok().unwrap());
-    // The other turns are free once the time limit of their readers has passed.
+    // The other turns are released when their readers time out.
     let half = pages[0].pop();
     assert_eq!(half, Ok(Some(1)));
     tokio::time::sleep(Duration::from_secs(30)).await;
@@ -455,9 +455,9 @@ async fn a_page_that_is_not_taken_is_let_go_of_and_others_have_its_turn() {
     assert_eq!(told.pop(), Ok(None));
 }
 
-/// A reader may resume at any place of a history with many pages. It misses no event, and gets none twice.
+/// A reader can resume at any point in a history that spans many pages, without missing or repeating an event.
 #[tokio::test]
-async fn a_long_history_is_told_page_by_page_from_wherever_its_reader_is() {
+async fn long_history_can_be_resumed_from_any_position() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut long = world.story.long(300).await;

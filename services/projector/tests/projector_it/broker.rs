@@ -1,4 +1,4 @@
-//! The projector on a real broker, as a process that is killed again and again.
+//! The projector as a process on a real broker, with repeated kills.
 
 use std::{
     collections::BTreeMap,
@@ -38,7 +38,7 @@ pub struct Broker {
     install: InstallOptions,
 }
 
-/// Returns the address of a process, once it has logged that it runs.
+/// Waits for a process to log `running`, and returns its address.
 pub async fn address(process: &Process) -> SocketAddr {
     let line = process.line("running").await;
     let (_, rest) = line.split_once("address=").unwrap();
@@ -69,7 +69,7 @@ impl Broker {
         }
     }
 
-    /// Installs the streams that are missing.
+    /// Creates any missing streams.
     async fn install(&self) {
         let options = options(&self.server, self.install.streams);
         install(&options, self.install.clone()).await.unwrap();
@@ -107,12 +107,12 @@ impl Broker {
         )
     }
 
-    /// Returns a caller of a process, once it has logged that it runs.
+    /// Waits for a process to log `running`, and returns a client for it.
     pub async fn caller(process: &Process) -> Caller {
         Caller::new(address(process).await, READER)
     }
 
-    /// Count, first and last sequence of each stream in the read model.
+    /// Returns the event count and the first and last sequence of each stream in the read model.
     async fn stored(&self) -> BTreeMap<String, (i64, i64, i64)> {
         Self::stored_in(&self.database()).await
     }
@@ -133,7 +133,7 @@ impl Broker {
 }
 
 #[tokio::test]
-async fn killed_again_and_again_it_leaves_nothing_out_and_stores_nothing_twice() {
+async fn repeated_kills_neither_lose_nor_duplicate_events() {
     let broker = Broker::start().await;
     let story = Story::new(Arc::clone(&broker.journal));
     story.activate(&default_bundle()).await;
@@ -149,7 +149,8 @@ async fn killed_again_and_again_it_leaves_nothing_out_and_stores_nothing_twice()
             all.push(story.submitted(mode, &steps).await);
         }
         if round % 2 == 0 {
-            // Every second kill comes while the projector stores events. The others come at any time.
+            // Every second kill happens while the projector is storing events. The others happen at an arbitrary
+            // time.
             projector.line("stored").await;
         }
         projector.kill9().await;
@@ -183,7 +184,7 @@ async fn killed_again_and_again_it_leaves_nothing_out_and_stores_nothing_twice()
 }
 
 #[tokio::test]
-async fn it_goes_on_when_the_broker_was_away() {
+async fn projection_resumes_after_a_broker_restart() {
     let mut broker = Broker::start().await;
     let story = Story::new(Arc::clone(&broker.journal));
     story.activate(&default_bundle()).await;
@@ -210,7 +211,7 @@ async fn it_goes_on_when_the_broker_was_away() {
 }
 
 #[tokio::test]
-async fn a_read_model_of_another_broker_is_refused() {
+async fn read_model_from_another_broker_is_rejected() {
     let (first, second) = (Broker::start().await, Broker::start().await);
     let story = Story::new(Arc::clone(&first.journal));
     story.activate(&default_bundle()).await;
@@ -229,10 +230,10 @@ async fn a_read_model_of_another_broker_is_refused() {
     projector.line("the read model is ahead of the log").await;
 }
 
-/// While the broker is away, queries are answered from the read model or refused. Open feeds go on
-/// afterwards.
+/// While the broker is down, queries are either served from the read model or rejected. Open feeds resume
+/// afterward.
 #[tokio::test]
-async fn queries_and_feeds_live_through_an_outage() {
+async fn queries_and_feeds_survive_a_broker_outage() {
     let mut broker = Broker::start().await;
     let story = Story::new(Arc::clone(&broker.journal));
     story.activate(&default_bundle()).await;
@@ -249,14 +250,14 @@ async fn queries_and_feeds_live_through_an_outage() {
 
     let get = format!("/v1/executions/{id}");
     broker.server.kill9().await;
-    projector.line("the connection to the broker is lost").await;
+    projector.line("lost the connection to the broker").await;
     let (status, ready) = caller.get("/readyz").await;
     assert_eq!(status, 503);
     assert!(ready["reasons"]["log"].is_string(), "{ready}");
     assert_eq!(caller.get("/healthz").await.0, 200);
     assert_eq!(caller.ok(&list).await["total"], 1);
     Caller::refused(&caller.get(&get).await, 503, "LOG_UNAVAILABLE");
-    // These queries run while the broker comes back. Each is answered correctly or refused.
+    // These queries run while the broker restarts. Each is either answered correctly or rejected.
     let asked = (0..16).map(|_| caller.get(&get));
     let (answers, ()) = tokio::join!(futures::future::join_all(asked), broker.server.restart());
     for answer in &answers {
@@ -275,10 +276,10 @@ async fn queries_and_feeds_live_through_an_outage() {
     assert_eq!(caller.get("/readyz").await.0, 200);
 }
 
-/// A broker may come back with another log, or with an older one. The projector must not follow it under the
-/// numbers of the first log.
+/// A broker may restart with a different or older log. The projector must not continue from its positions in the
+/// original log.
 #[tokio::test]
-async fn a_log_that_is_another_one_after_an_outage_is_not_gone_on_with() {
+async fn projector_exits_if_the_log_was_replaced_during_an_outage() {
     let mut broker = Broker::start().await;
     let story = Story::new(Arc::clone(&broker.journal));
     story.activate(&default_bundle()).await;

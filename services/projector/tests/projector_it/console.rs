@@ -1,4 +1,4 @@
-//! The files of the browser console.
+//! Serving the static files of the browser console.
 
 use std::net::SocketAddr;
 
@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::world::{World, client};
 
-/// A console as `ui` builds it, but with a few lines only.
+/// A minimal console with the same layout as a `ui` build.
 #[derive(Embed)]
 #[folder = "tests/projector_it/console"]
 struct Fixture;
@@ -72,7 +72,7 @@ async fn every_page_is_the_same_document() {
 }
 
 #[tokio::test]
-async fn a_file_has_its_type_and_is_sent_once() {
+async fn assets_have_a_content_type_and_an_etag() {
     let address = serve::<Fixture>().await;
     for (path, kind) in [
         ("/assets/app.js", "text/javascript; charset=utf-8"),
@@ -109,14 +109,14 @@ async fn nothing_else_is_served() {
 }
 
 #[tokio::test]
-async fn a_projector_without_the_console_says_so() {
+async fn projector_built_without_the_console_reports_that() {
     let address = serve::<Nothing>().await;
     let page = ask(address, "/", "").await;
     assert_eq!(page.status(), 404);
     assert!(page.text().await.unwrap().contains("without the console"));
 }
 
-/// The pages are beside the API, and in nobody's way there.
+/// The console's routes do not conflict with the API's.
 #[tokio::test]
 async fn the_projector_serves_the_console_and_the_api() {
     let world = World::new();
