@@ -1,4 +1,4 @@
-//! Drafts, plans, and verdicts on them.
+//! Checks for drafts, plans and plan verdicts.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ use super::{
     step::Step,
 };
 
-/// `services/README.md`, "States": at most five drafts are taken.
+/// `services/README.md`, "States": at most five drafts are accepted.
 const DRAFTS_MAX: u32 = 5;
 
 impl Execution {
@@ -33,7 +33,7 @@ impl Execution {
         ensure(awaited && next, Rule::OutOfTurn, || {
             let (attempt, drafts) = (event.attempt, self.drafts);
             format!(
-                "draft {attempt} was asked for at {:?}, as number {drafts}",
+                "draft {attempt} was requested in stage {:?}, as number {drafts}",
                 self.stage
             )
         })?;
@@ -61,7 +61,10 @@ impl Execution {
 
     pub(super) fn compiled(&mut self, event: &PlanCompiled, books: &Books) -> Check {
         let (Stage::Received { asked } | Stage::Drafted { asked }) = self.stage else {
-            return broken(Rule::OutOfTurn, format!("a plan came at {:?}", self.stage));
+            return broken(
+                Rule::OutOfTurn,
+                format!("a plan was compiled in stage {:?}", self.stage),
+            );
         };
         books
             .catalogue
@@ -77,7 +80,7 @@ impl Execution {
             && usize::try_from(event.step_count) == Ok(event.plan.steps.len());
         ensure(listed, Rule::OtherThanPlanned, || {
             format!(
-                "a plan of {} steps names the pins {:?}",
+                "a plan of {} steps lists the pins {:?}",
                 event.step_count, event.pins
             )
         })?;
@@ -105,7 +108,7 @@ impl Execution {
         Ok(())
     }
 
-    /// Checks that the plan is rejected in a state that fits the cause.
+    /// Checks that the plan is rejected in a stage that matches the cause.
     pub(super) fn plan_rejected(
         &mut self,
         recorded: &Recorded,
@@ -121,7 +124,7 @@ impl Execution {
             (Stage::AwaitingDraft { expires_at }, RejectionCause::DraftTimeout) => {
                 let time = recorded.time();
                 ensure(time >= expires_at, Rule::Reason, || {
-                    format!("the draft was given up at {time}, before {expires_at}")
+                    format!("the draft request expired at {time}, before {expires_at}")
                 })?;
                 books.is_over(Some(expires_at))?;
             }
@@ -145,15 +148,12 @@ impl Execution {
         let Stage::Compiled { asked } = self.stage else {
             return broken(
                 Rule::OutOfTurn,
-                format!("a verdict came at {:?}", self.stage),
+                format!("a verdict was stored in stage {:?}", self.stage),
             );
         };
         let plan = self.plan.as_ref().map(|plan| plan.id);
         ensure(plan == Some(event.plan_id), Rule::OutOfTurn, || {
-            format!(
-                "plan {} was judged, and {plan:?} was asked for",
-                event.plan_id
-            )
+            format!("plan {} was evaluated, expected {plan:?}", event.plan_id)
         })?;
         books
             .catalogue
@@ -179,7 +179,7 @@ impl Execution {
             && event.requires_approval == (event.verdict == Verdict::Assist);
         ensure(as_strict, Rule::VerdictNotStrictest, || {
             format!(
-                "the plan is {:?} at tier {:?}, its steps are {strictest:?} at {riskiest:?}",
+                "the plan is {:?} at tier {:?} and its steps are {strictest:?} at {riskiest:?}",
                 event.verdict, event.risk_tier
             )
         })?;
@@ -209,7 +209,7 @@ impl Execution {
             Rule::OutOfTurn,
             || {
                 format!(
-                    "plan {} is to be judged again at {:?}",
+                    "reevaluation of plan {} was requested in stage {:?}",
                     event.plan_id, self.stage
                 )
             },
@@ -235,7 +235,8 @@ impl Execution {
             Rule::StartUnpermitted,
             || {
                 format!(
-                    "a start in mode {:?} was taken at {:?}, on {verdict:?}, of {:?}",
+                    "a start in mode {:?} was accepted in stage {:?}, with the verdict {verdict:?} and the \
+                     intent's mode {:?}",
                     event.mode, self.stage, self.mode
                 )
             },
@@ -250,9 +251,9 @@ pub(super) fn is_strict_enough(verdict: &StepVerdict, least: RiskTier) -> Check 
     let tier = verdict.tier;
     let alone = verdict.verdict == Verdict::Autonomous && tier >= RiskTier::High;
     ensure(!alone, Rule::HighAlone, || {
-        format!("a step of tier {tier:?} was judged autonomous")
+        format!("a step of tier {tier:?} was evaluated as autonomous")
     })?;
     ensure(tier >= least, Rule::TierTooLow, || {
-        format!("a step that declares {least:?} was judged {tier:?}")
+        format!("a step that declares {least:?} was evaluated as {tier:?}")
     })
 }

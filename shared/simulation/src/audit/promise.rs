@@ -1,4 +1,4 @@
-//! Requests that were answered with a success, as the auditor keeps them.
+//! The auditor's record of requests that received a success response.
 
 use contracts::{
     canonical::Digest,
@@ -10,12 +10,12 @@ use contracts::{
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Pauses {
     pub is_paused: bool,
-    /// The number of times that the run was paused, and the number of times that it was resumed.
+    /// How many times the run was paused and resumed.
     pub pauses: u32,
     pub resumes: u32,
 }
 
-/// A request that was answered with a success.
+/// A request that received a success response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Promise {
     Submitted {
@@ -26,8 +26,7 @@ pub enum Promise {
         step: StepId,
         voter: PrincipalId,
     },
-    /// Also the answer if somebody else had rejected the step before, because one rejection ends
-    /// the run.
+    /// Also the response if another approver had already rejected the step, because one rejection ends the run.
     Rejected {
         execution: ExecutionId,
         step: StepId,
@@ -93,7 +92,7 @@ pub enum Promise {
 }
 
 impl Promise {
-    /// The execution that the answer is about. `None` if it is about the catalogue.
+    /// Returns the execution that the response refers to, or `None` if it refers to the catalog.
     pub fn execution(&self) -> Option<ExecutionId> {
         match self {
             Self::Submitted { execution }

@@ -1,4 +1,4 @@
-//! Successes that callers were told, and what must have come of them.
+//! Checks that the log contains every change that was confirmed to a caller.
 
 use contracts::{
     events::executor::FailureCode,
@@ -31,11 +31,11 @@ impl Auditor {
             catalogue.has_stored(answered) || holds.has_stored(answered)
         };
         ensure(stored, Rule::AnsweredUnstored, || {
-            format!("{answered:?} is not")
+            format!("{answered:?} is not in the log")
         })
     }
 
-    /// Checks what must hold at the end for every execution and for the catalogue.
+    /// Runs the final checks for every execution and for the catalog.
     pub(super) fn check_close(&self) -> Result<(), (Option<ExecutionId>, super::rule::Fault)> {
         for execution in self.executions.values() {
             has_ended(execution).map_err(|fault| (Some(execution.id), fault))?;
@@ -66,13 +66,12 @@ fn is_stored(execution: &Execution, answered: &Promise) -> bool {
             planned && execution.verdicts > 0
         }
         Promise::Started { .. } => {
-            // An execution that is only observed ends without a run.
+            // An execution in observe mode finishes without a run.
             let observed = execution.stage == Stage::Ended(End::Completed);
             execution.wanted.is_some() || execution.runs > 0 || observed
         }
-        // Nothing is stored if the run is already in the requested state. It was then in that state
-        // at some moment since the request, because an answer without an event is read from the
-        // leader.
+        // Nothing is stored if the run is already in the requested state. In that case it was in that state at
+        // some time since the request, because a response without an event is based on a read from the leader.
         Promise::Paused { run, before } => {
             before.is_paused || execution.pauses(run.number).pauses > before.pauses
         }
@@ -93,20 +92,20 @@ fn is_stored(execution: &Execution, answered: &Promise) -> bool {
     }
 }
 
-/// Checks that a reported success is recorded. Only a report whose output does not fit its action
-/// may be left out, and these worlds have none.
+/// Checks that every reported success is recorded. Only a report whose output is invalid for its action may be
+/// ignored, and the simulation sends none.
 fn keeps_reports(execution: &Execution) -> Check {
     let mut steps = execution.steps.iter();
     let lost = steps.find(|(_, step)| step.is_reported && step.state == State::Failed);
     ensure(lost.is_none(), Rule::ReportLost, || {
         let id = lost.map(|(id, _)| id.as_str()).unwrap_or_default();
-        format!("step `{id}` was reported to be done, and stands as failed")
+        format!("step `{id}` was reported as completed and is recorded as failed")
     })
 }
 
 fn has_ended(execution: &Execution) -> Check {
     let cancelled = execution.stage == Stage::Ended(End::Failed(FailureCode::Cancelled));
     ensure(cancelled || !execution.cancelled, Rule::CancelLost, || {
-        format!("it ended at {:?}", execution.stage)
+        format!("it finished in stage {:?}", execution.stage)
     })
 }

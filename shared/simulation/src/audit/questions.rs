@@ -1,4 +1,4 @@
-//! The questions about a step before it starts: one to policy, and one to people.
+//! Checks for the policy evaluation and the approval request that precede a step's start.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ impl Execution {
             Rule::OtherThanPlanned,
             || {
                 format!(
-                    "the inputs proposed have the digest {digest}, not {}",
+                    "the proposed inputs have the digest {digest}, not {}",
                     event.inputs_digest
                 )
             },
@@ -45,25 +45,24 @@ impl Execution {
         Ok(())
     }
 
-    /// Checks that a step waits, that it has what it needs, and that the facts of the decision are
-    /// fresh.
+    /// Checks that a step is waiting, that its dependencies are done, and that the facts of the decision are fresh.
     pub(super) fn may_go_on(&mut self, id: &StepId, catalogue: u64, books: &Books) -> Check {
         let least = books.catalogue.before(self.decided.facts_since());
-        let what = || format!("what was decided on step `{id}`");
+        let what = || format!("the decision on step `{id}`");
         books.catalogue.is_fresh(catalogue, least, what)?;
         let step = self.step(id)?;
         let (waits, state) = (step.is_waiting(), step.state);
         ensure(waits, Rule::OutOfTurn, || {
-            format!("step `{id}` is proposed or blocked while it does not wait: {state:?}")
+            format!("step `{id}` is proposed or blocked while it is not waiting: {state:?}")
         })?;
         let step = self.steps.get(id);
         let ready = step.is_some_and(|step| self.has_what_it_needs(step));
         ensure(ready, Rule::StartUnready, || {
-            format!("step `{id}` is asked about before what it needs is done")
+            format!("step `{id}` is proposed, blocked or held before its dependencies are done")
         })?;
         let needless = step.is_some_and(|step| self.is_needless(step));
         ensure(!needless, Rule::StartNeedless, || {
-            format!("step `{id}` is asked about")
+            format!("step `{id}` is proposed, blocked or held")
         })
     }
 
@@ -78,7 +77,7 @@ impl Execution {
             event.answers == proposal.version && event.inputs_digest == proposal.inputs_digest;
         ensure(answers, Rule::JudgedUnasked, || {
             format!(
-                "version {} of step `{id}` was answered, and {} was asked, with inputs {}",
+                "the verdict answers version {} of step `{id}`, expected {} with inputs {}",
                 event.answers, proposal.version, proposal.inputs_digest
             )
         })?;
@@ -126,7 +125,8 @@ impl Execution {
                 format!("step `{id}` is blocked without a verdict"),
             );
         };
-        // Policy is not the only reason to ask about a compensation, or about a step that was approved before.
+        // A compensation, or a step that required approval before, can be blocked even if policy does not require
+        // it.
         let in_doubt = step.is_some_and(|step| {
             step.was_blocked || step.is_correction_outdated || step.undoes.is_some()
         });
@@ -164,7 +164,7 @@ impl Execution {
             Rule::BlockUnlikeVerdict,
             || {
                 format!(
-                    "step `{id}`, {:?} at tier {tier:?}, waits until {} for {rule:?}; asked for is {:?}",
+                    "step `{id}`, {:?} at tier {tier:?}, waits until {} for {rule:?}; the verdict requires {:?}",
                     verdict.verdict, event.expires_at, verdict.approval
                 )
             },

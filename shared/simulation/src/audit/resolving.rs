@@ -1,4 +1,4 @@
-//! The words of people about steps, after a run has failed.
+//! Checks for manual resolution, correction and reopening of steps after a run has failed.
 
 use contracts::{
     events::executor::FailureCode,
@@ -29,7 +29,7 @@ impl Execution {
             self.stage == Stage::Running && self.stop.is_some() && only_records
         };
         ensure(is_permitted, Rule::ResolvedUnpermitted, || {
-            format!("step `{id}` was resolved at {:?}", self.stage)
+            format!("step `{id}` was resolved in stage {:?}", self.stage)
         })?;
         let asks_people = self.steps.get(id).is_some_and(|step| {
             let verdict = self.verdict_on(id, step);
@@ -39,7 +39,7 @@ impl Execution {
         let is_requester = event.by.shares_a_person_with(&self.requester);
         let may_say = event.by.kind != ActorType::Agent && !(asks_people && is_requester);
         ensure(may_say, Rule::ResolvedUnpermitted, || {
-            format!("`{}` said what became of step `{id}`", event.by.id)
+            format!("`{}` resolved step `{id}`", event.by.id)
         })?;
         let step = self.step(id)?;
         let state = step.state;
@@ -50,7 +50,7 @@ impl Execution {
             || (state == State::Waiting && step.attempts.values().any(Attempt::is_unknown));
         let is_first = step.resolved_after.insert(event.run_id.number) || is_reversed;
         ensure(is_open && is_first, Rule::ResolvedUnpermitted, || {
-            format!("step `{id}` was resolved at {state:?}, for the first time: {is_first}")
+            format!("step `{id}` was resolved in state {state:?} (first resolution: {is_first})")
         })?;
         match event.resolution {
             Resolution::Done => {
@@ -67,7 +67,7 @@ impl Execution {
                 step.doubts.clear();
                 step.may_be_done.clear();
             }
-            // The retry that follows names the step.
+            // The retry that follows lists the step.
             Resolution::Retry => {}
         }
         let was_done = event.resolution == Resolution::Done && step.undoes.is_none();
@@ -87,7 +87,7 @@ impl Execution {
         Ok(())
     }
 
-    /// Takes other inputs for a step. Who gives them may vote on the step, or the run has failed.
+    /// Checks a correction of a step's inputs. Either the step is pending approval, or the run has failed.
     pub(super) fn corrected(&mut self, event: &StepCorrected) -> Check {
         let id = &event.step_id;
         let has_ended = !self.is_open();
@@ -95,7 +95,7 @@ impl Execution {
         let is_to_come = !step.is_done() && step.may_be_done.is_empty();
         let is_awaited = has_ended || step.open_block().is_some();
         ensure(is_to_come && is_awaited, Rule::ResolvedUnpermitted, || {
-            format!("step `{id}` was corrected at {:?}", step.state)
+            format!("step `{id}` was corrected in state {:?}", step.state)
         })?;
         step.block = None;
         step.keeps_approval = step.was_blocked;
@@ -104,7 +104,7 @@ impl Execution {
         Ok(())
     }
 
-    /// Takes that a step is to be done again which was over. It is another effect, with another key.
+    /// Checks the reopening of a finished step. Running it again is a new effect with a new idempotency key.
     pub(super) fn reopened(&mut self, event: &StepReopened) -> Check {
         let id = &event.step_id;
         let outputs = self.steps.iter().filter_map(|(id, step)| {
@@ -114,7 +114,7 @@ impl Execution {
         let outputs = outputs.collect();
         let step = self.step(id)?;
         ensure(step.is_done(), Rule::ResolvedUnpermitted, || {
-            format!("step `{id}` was reopened at {:?}", step.state)
+            format!("step `{id}` was reopened in state {:?}", step.state)
         })?;
         step.state = State::Waiting;
         step.reopened_after = step.attempts.keys().next_back().copied().unwrap_or(0);
@@ -140,7 +140,7 @@ impl Execution {
         Ok(())
     }
 
-    /// Returns whether the output of `source` reaches the planned inputs of `step`.
+    /// Returns whether the planned inputs of `step` depend on the output of `source`, directly or indirectly.
     fn reads(&self, step: &Step, source: &StepId) -> bool {
         let inputs = step.with.to_string();
         let mut read =

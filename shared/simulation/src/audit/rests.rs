@@ -1,4 +1,4 @@
-//! The timers that an execution needs while no process works on it.
+//! Checks for the timers that an idle execution needs.
 
 use std::collections::BTreeSet;
 
@@ -16,8 +16,8 @@ use super::{
 };
 
 impl Auditor {
-    /// Checks an execution for which no message is pending. `timers` are the armed ones. There must
-    /// be one for everything that the execution waits for.
+    /// Checks an execution that has no pending messages. `timers` are the armed timers, which must cover everything
+    /// that the execution waits for.
     pub fn rests(&mut self, at: Timestamp, execution: ExecutionId, timers: &BTreeSet<String>) {
         self.check(at, Some(execution), |auditor| {
             let rests = auditor.executions.get(&execution);
@@ -32,20 +32,20 @@ impl Execution {
         let missing: Vec<_> = waits_for.difference(timers).cloned().collect();
         ensure(missing.is_empty(), Rule::Parked, || {
             format!(
-                "nothing is pending, and no timer `{}`",
+                "no message is pending and timer `{}` is not armed",
                 missing.join("`, `")
             )
         })?;
-        // A pause needs no timer, because it waits for people.
+        // A paused execution needs no timer, because it waits for a person.
         ensure(self.paused || !waits_for.is_empty(), Rule::Parked, || {
             format!(
-                "nothing is pending, and nothing is waited for at {:?}",
+                "no message is pending and no timer is expected in stage {:?}",
                 self.stage
             )
         })
     }
 
-    /// The timers that the execution needs.
+    /// Returns the timers that the execution needs.
     fn waits_for(&self) -> Check<BTreeSet<String>> {
         let mut waits_for = BTreeSet::new();
         match self.stage {
@@ -60,8 +60,7 @@ impl Execution {
                     waits_for.extend(self.waits_for_step(id, step)?);
                 }
             }
-            // Another service must act next, and no message tells it so. The empty set makes the
-            // check fail.
+            // Another service must act next, and no message triggers it. The empty set makes the check fail.
             Stage::Received { .. }
             | Stage::Drafted { .. }
             | Stage::DraftRefused
@@ -88,25 +87,24 @@ impl Execution {
         let is_paused = self.paused && self.stop.is_none();
         match step.state {
             State::Started(_) if step.is_wait() && !stops => Ok(Some(format!("elapsed-{id}"))),
-            // A process that works on the attempt has a message. If there is none, a timer must end
-            // the attempt when its time is over.
+            // A process that is working on the attempt holds a message. Without one, a timer must fail the attempt
+            // when it times out.
             State::Started(number) => Ok(Some(format!("left-{id}-{number}"))),
             State::Accepted(_) => Ok(Some(format!("accepted-{id}"))),
             State::Waiting if stops => Ok(None),
-            // This timer is needed in a pause too: people can still vote, so the block can still
-            // expire.
+            // A paused execution needs this timer too: approvers can still vote, so the block can still expire.
             State::Waiting if step.open_block().is_some() => Ok(Some(format!("approval-{id}"))),
             State::Waiting if is_paused => Ok(None),
             // Lifting the hold fires this timer.
             State::Waiting if step.is_held => Ok(Some("hold-lifted".to_owned())),
             State::Waiting if step.proposal.is_some() => broken(
                 Rule::Parked,
-                format!("nothing is pending, and step `{id}` waits for its verdict"),
+                format!("no message is pending and step `{id}` is waiting for its verdict"),
             ),
             State::Waiting if step.not_before.is_some() => Ok(Some(format!("retry-{id}"))),
             State::Waiting if self.has_what_it_needs(step) => broken(
                 Rule::Parked,
-                format!("nothing is pending, and step `{id}` may start"),
+                format!("no message is pending and step `{id}` is ready to start"),
             ),
             State::Waiting | State::Completed | State::Failed | State::Skipped => Ok(None),
         }

@@ -1,304 +1,300 @@
-//! The rules that must hold, and how a violation is reported.
+//! The invariants that the simulation checks, and how a violation is reported.
 
 use contracts::{ids::ExecutionId, time::Timestamp};
 
-/// A rule that a history can break. The displayed text says what must hold.
+/// An invariant that a history can violate. The display text states the invariant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Rule {
-    /// `services/README.md`, "Appending": the broker stores a version only if nothing stands at it.
-    #[error("every version of an aggregate is stored once, and none is left out")]
+    /// `services/README.md`, "Appending": the broker stores a version only if it does not exist yet.
+    #[error("the versions of an aggregate must have no duplicates or gaps")]
     Versions,
-    /// `services/README.md`, "Envelope and hash": `ce-prevhash` is the hash of the version before.
-    #[error("every event names the hash of the version before it")]
+    /// `services/README.md`, "Envelope and hash": `ce-prevhash` is the hash of the previous version.
+    #[error("every event must contain the hash of the previous version")]
     Chain,
-    /// `services/README.md`, "Envelope and hash": `ce-time` is the later of the clock and the time
-    /// of the event before.
-    #[error("the times of an aggregate's events never run backwards")]
+    /// `services/README.md`, "Envelope and hash": `ce-time` is the later of the clock and the time of the previous
+    /// event.
+    #[error("the times of an aggregate's events must not decrease")]
     Times,
-    /// `services/README.md`, "Events": the table names the writer of each event.
-    #[error("every event is written by the service whose event it is")]
+    /// `services/README.md`, "Events": the table lists the writer of each event.
+    #[error("every event must be written by the service that owns it")]
     Writer,
-    /// `services/README.md`, "States": the states of an execution and of its steps. At most five
-    /// drafts are taken.
-    #[error("an event stands only where its state lets it")]
+    /// `services/README.md`, "States": the states of an execution and its steps. At most five drafts are accepted.
+    #[error("every event must be valid in the current state")]
     OutOfTurn,
-    /// `services/README.md`, "States": only a retry follows an end, and not after every code.
-    /// `shared/skills/README.md`, "What happens when a call has no answer": a report that comes
-    /// after the end is still recorded.
-    #[error("nothing follows the end of an execution but what was done, and a retry where it may")]
+    /// `services/README.md`, "States": only a retry may follow a final event, and only for some codes.
+    /// `shared/skills/README.md`, "What happens when a call has no answer": a report that arrives after the
+    /// execution has finished is still recorded.
+    #[error("only late results and permitted retries may follow the end of an execution")]
     AfterTheEnd,
-    /// `services/README.md`, "States": a stopping execution starts nothing new, neither another
-    /// step nor a takeover.
-    #[error("nothing new begins after an execution was told to stop")]
+    /// `services/README.md`, "States": a stopping execution starts neither another step nor a takeover.
+    #[error("a stopping execution must not start new work")]
     AfterAStop,
-    /// `services/README.md`, "Undoing": one step at a time, and only what was done.
-    #[error("what was done last is undone first")]
+    /// `services/README.md`, "Undoing": steps are compensated one at a time, and only if they were performed.
+    #[error("steps must be compensated in reverse order of completion")]
     UndoneOutOfOrder,
-    /// `services/README.md`, "Undoing": a run ends once nothing is left to undo.
-    #[error("a run that fails has undone what it did, or given that up")]
+    /// `services/README.md`, "Undoing": a run finishes when nothing is left to compensate.
+    #[error("a run must complete or abandon its compensations before it fails")]
     NotUndone,
-    /// A paused run begins no step. An attempt that is under way may still be taken over.
-    #[error("nothing new begins while a run is paused")]
+    /// A paused run starts no steps. A running attempt may still be taken over.
+    #[error("a paused run must not start new work")]
     WhilePaused,
-    /// While a hold covers a step, it is neither started nor asked about. Only a step that a hold covers
-    /// waits for it.
-    #[error("nothing new begins that a hold covers")]
+    /// A step that a hold covers is not started, proposed or blocked. Only covered steps wait for the hold.
+    #[error("a step must wait for a hold if and only if the hold covers it")]
     WhileHeld,
     /// `shared/policy/README.md`, "Limits over time".
-    #[error("the effects that workers had stay within their budget")]
+    #[error("the effects of workers must stay within their budget")]
     OverLimit,
     #[error(
-        "an effect that needs approval was shown to an approver who neither requested nor wrote it"
+        "an effect that needs approval must be shown to an approver who neither requested nor wrote it"
     )]
     SeparationOfDuties,
-    #[error("without an approver, a compensation returns no more than was charged")]
+    #[error("without approval, a compensation must not refund more than was charged")]
     RefundedTooMuch,
-    #[error("without a person, nothing is compensated beside an effect that was never reported")]
+    #[error(
+        "without a person's decision, no step may be compensated while an effect is unreported"
+    )]
     CompensatedInDoubt,
     #[error(
-        "a conditional step has an effect only if its condition is true for the measured values"
+        "a conditional step may have an effect only if its condition is true for the measured values"
     )]
     ConditionFalse,
-    #[error("a step has a second effect under a new key only if an operator requested that")]
+    #[error("a step may have a second effect under a new key only at an operator's request")]
     RepeatedUnasked,
-    /// A run has the id `<executionId>:<n>`, and the events of a step name the run under way.
-    #[error("what happens to a step belongs to the run that is under way")]
+    /// A run has the ID `<executionId>:<n>`, and the events of a step refer to the active run.
+    #[error("the events of a step must refer to the active run")]
     OtherRun,
-    /// `services/README.md`, "Plans": the hash is that of the plan's bytes. The id comes from the
-    /// execution and the hash.
-    #[error("a plan has the hash and the id that are recorded for it")]
+    /// `services/README.md`, "Plans": the hash covers the plan's bytes. The ID is derived from the execution and
+    /// the hash.
+    #[error("a plan must match its recorded hash and ID")]
     PlanHash,
-    /// A run needs a verdict that is not blocked, and its mode is no looser than the intent's.
-    #[error("a run begins only on a verdict that permits it, in a mode that was asked for")]
+    /// A run needs a verdict other than blocked, and a mode at least as strict as the intent's.
+    #[error("a run may start only with a verdict that permits it, in the requested mode")]
     StartUnpermitted,
-    /// Attempts keep counting across the runs of an execution.
-    #[error("the attempts of a step count one by one, over all its runs")]
+    /// Attempt numbers keep increasing across the runs of an execution.
+    #[error("the attempts of a step must be numbered consecutively across runs")]
     AttemptNumbers,
     /// A step has one attempt at a time, and starts after the steps that it needs.
-    #[error(
-        "a step is started only while no attempt of it is under way, and what it needs is done"
-    )]
+    #[error("a step may start only when it has no running attempt and its dependencies are done")]
     StartUnready,
-    /// `services/README.md`, "States": the condition is decided before anybody is asked about the
-    /// step.
-    #[error(
-        "nobody asks about a step, or starts it, whose condition is false or that needs a skipped one"
-    )]
+    /// `services/README.md`, "States": the condition is evaluated before the step is proposed or blocked.
+    #[error("a step must be skipped if its condition is false or a step that it needs was skipped")]
     StartNeedless,
     /// `services/README.md`, "States": there are two reasons to skip a step.
     #[error(
-        "a step is skipped only if its condition is false, or if it needs one that was skipped"
+        "a step may be skipped only if its condition is false or a step that it needs was skipped"
     )]
     SkippedWithoutReason,
     /// `shared/skills/README.md`, "What an action says of its effect": a retry waits for its
     /// backoff.
-    #[error("a step is not tried again before the instant that its failure recorded")]
+    #[error("a step must not be retried before the time that its failure recorded")]
     StartEarly,
-    /// `services/README.md`, "Driving an execution": `step.started` names the wake-up that led to
-    /// it. Otherwise no other process could take the attempt over. Checked once
-    /// [`super::Auditor::delivered`] reports who received what.
-    #[error("what is started names a wake-up that its owner received")]
+    /// `services/README.md`, "Driving an execution": `step.started` refers to the wake-up that caused it. Otherwise
+    /// no other process could take the attempt over. Checked only if deliveries are reported to
+    /// [`super::Auditor::delivered`].
+    #[error("an attempt must refer to a wake-up that its owner received")]
     StartUncaused,
-    /// `services/README.md`, "Driving an execution": only an attempt that is under way can be taken
-    /// over.
-    #[error("only an attempt that is under way, and that is a process's, is taken over")]
+    /// `services/README.md`, "Driving an execution": only a running attempt can be taken over.
+    #[error("only a running attempt that a process owns may be taken over")]
     TakeoverOfNothing,
-    /// `services/README.md`, "Driving an execution": a process may take an attempt over if it
-    /// received the wake-up in the attempt's `causationid`, in any delivery. Checked once
-    /// [`super::Auditor::delivered`] reports who received what.
-    #[error("only who received the wake-up of an attempt takes it over from another process")]
+    /// `services/README.md`, "Driving an execution": a process may take an attempt over if it received any delivery
+    /// of the wake-up in the attempt's `causationid`. Checked only if deliveries are reported to
+    /// [`super::Auditor::delivered`].
+    #[error(
+        "only a process that received an attempt's wake-up may take it over from another process"
+    )]
     TakeoverByForeignWake,
-    /// A process that works on an attempt does not take it over from itself.
-    #[error("a process does not take over from itself what it has dispatched")]
+    /// A process that is working on an attempt does not take it over from itself.
+    #[error("a process must not take over an attempt that it dispatched itself")]
     TakeoverFromItself,
-    /// `services/README.md`, "Plans": the idempotency key comes from execution, step and
-    /// generation.
-    #[error("the attempts of a step share one idempotency key, and no other step has it")]
+    /// `services/README.md`, "Plans": the idempotency key is derived from the execution, step and generation.
+    #[error("the attempts of a step must share one idempotency key that no other step has")]
     IdempotencyKey,
-    /// `services/README.md`, "Plans": each step names a skill's exact content. Its inputs are
-    /// checked against the plan.
-    #[error("what is started and sent is what the plan says")]
+    /// `services/README.md`, "Plans": each step pins the exact content of a skill. Its inputs are checked against
+    /// the plan.
+    #[error("started and dispatched steps must match the plan")]
     OtherThanPlanned,
-    /// `services/README.md`, "States": a step is judged again before it starts if its inputs come
-    /// from outputs, or if its verdict rests on another policy.
-    #[error("a step starts only on a verdict on its inputs under the policy that it names")]
+    /// `services/README.md`, "States": a step is reevaluated before it starts if its inputs depend on outputs, or
+    /// if its verdict is based on a different policy.
+    #[error("a step may start only with a verdict on its inputs under the active policy")]
     Unjudged,
-    /// `services/README.md`, "States": only the answer to the last proposal counts.
-    #[error("a second verdict answers the last proposal of its step, with its inputs")]
+    /// `services/README.md`, "States": only the response to the last proposal counts.
+    #[error("a step's verdict must match its last proposal and that proposal's inputs")]
     JudgedUnasked,
-    /// Policy answers two questions: whether the step may run by itself, and whether it may run
-    /// with approval. A step is blocked if both answers are no.
-    #[error("a step that policy blocks never starts")]
+    /// Policy decides whether the step may run automatically, and whether it may run with approval. A step is
+    /// blocked if neither is allowed.
+    #[error("a step that policy blocks must not start")]
     StartBlocked,
-    /// `services/README.md`, "States": a step needs enough votes of eligible people, all for the
-    /// same rule, tier, inputs and plan.
-    #[error("a step that needs people starts only when enough of them approved exactly that")]
+    /// `services/README.md`, "States": a step needs a quorum of eligible approvers, all voting on the same rule,
+    /// tier, inputs and plan.
+    #[error("a step that requires approval may start only after a quorum approved that exact step")]
     StartUnapproved,
-    /// `services/README.md`, "Plans": the code ensures this, and no policy can change it.
-    #[error("high risk is never autonomous")]
+    /// `services/README.md`, "Plans": this is enforced in code, and no policy can override it.
+    #[error("a high-risk step must not be autonomous")]
     HighAlone,
-    /// The effect and the risk that an action declares set the lowest tier that its step may have.
-    #[error("a step is judged at least as risky as what it declares")]
+    /// An action's declared effect and risk determine the minimum tier of its step.
+    #[error("a step's risk tier must be at least the declared one")]
     TierTooLow,
-    /// The verdict on a plan is that of its strictest step.
-    #[error("a plan is judged as strictly as its strictest step")]
+    /// A plan has the verdict of its strictest step.
+    #[error("a plan must have the verdict of its strictest step")]
     VerdictNotStrictest,
-    /// A block names the voters, the inputs and the time limit that the step's verdict asks for.
-    #[error("a block asks for what the verdict asks for")]
+    /// A block specifies the approvers, inputs and expiry that the step's verdict requires.
+    #[error("a block must match the requirements of the verdict")]
     BlockUnlikeVerdict,
-    /// `services/README.md`, "States": when a vote counts. This is decided under the version guard,
-    /// so no race can store a vote that does not count.
-    #[error("a vote is stored only where it counts")]
+    /// `services/README.md`, "States": when a vote counts. This is decided under the optimistic concurrency check,
+    /// so a race cannot store an invalid vote.
+    #[error("only valid votes may be stored")]
     VoteCannotCount,
-    /// `services/README.md`, "States": the first success that is stored for a step's key counts,
-    /// and no other end may follow it.
-    #[error("a step is completed at most once, and a failure after that is none")]
+    /// `services/README.md`, "States": the first success that is stored for a step's key counts, and no other
+    /// result may follow it.
+    #[error("a step must complete at most once, and must not fail afterward")]
     OneEnd,
-    /// `shared/skills/README.md`, "What happens when a call has no answer": after an unknown
-    /// outcome the call is repeated only if the worker is known to remember keys, if the effect can
-    /// be undone, or if a person decides so.
-    #[error("what may have been done and cannot be undone is repeated only by a person's decision")]
+    /// `shared/skills/README.md`, "What happens when a call has no answer": after an unknown outcome, the call is
+    /// repeated only if the worker is known to deduplicate by key, the effect is reversible, or a person decides
+    /// so.
+    #[error(
+        "an irreversible step with an unknown outcome may be repeated only by a person's decision"
+    )]
     RepeatedInDoubt,
-    /// `services/README.md`, "States": a person says what became of a step that failed or may have been
-    /// done. Of a step that people approve, the requester does not say it, and an agent never does.
-    #[error("a person may say what became of a step, and only of one that failed or is in doubt")]
+    /// `services/README.md`, "States": a person resolves a step that failed or has an unknown outcome. The
+    /// requester cannot resolve a step that requires approval, and an agent cannot resolve any step.
+    #[error(
+        "only a permitted person may resolve a step, and only if it failed or has an unknown outcome"
+    )]
     ResolvedUnpermitted,
-    /// `services/README.md`, "States": the execution goes on without another call of the worker.
-    #[error("what a person said to be done is not done again")]
+    /// `services/README.md`, "States": the execution continues without calling the worker again.
+    #[error("a step that was resolved as done must not run again")]
     DoneByWord,
-    /// `schemas/plans.md`, "Signals": a step takes the first message under its name.
-    #[error("a message counts once, and a step that waits for one brings exactly that")]
+    /// `schemas/plans.md`, "Signals": a step receives the first signal with its name.
+    #[error("a signal must count once, and a step that waits for it must output that signal")]
     Signal,
-    /// Every effect is recorded, however late its report comes.
-    #[error("what was reported to be done is completed in the record, also after the end")]
+    /// Every effect is recorded, however late it is reported.
+    #[error("a reported success must be recorded, even after the execution has finished")]
     ReportLost,
     /// `services/README.md`, "Rules for everything": the start of a step is stored before the step
     /// is dispatched.
-    #[error("what ends was started")]
+    #[error("an attempt must start before it finishes")]
     EndWithoutStart,
-    /// A failure counts only for the attempt that is under way.
-    #[error("an attempt that another one has followed does not fail")]
+    /// Only the current attempt can fail.
+    #[error("a superseded attempt must not fail")]
     SupersededFailure,
-    /// `shared/skills/README.md`, "What an action says of its effect", has the number of tries.
-    /// `services/README.md`, "Driving an execution": a takeover does not count as one.
+    /// `shared/skills/README.md`, "What an action says of its effect", specifies the number of tries.
+    /// `services/README.md`, "Driving an execution": a takeover does not count as a try.
     #[error(
-        "a retryable failure is tried again exactly while tries are left, takeovers not counted"
+        "a retryable failure must be retried if and only if tries remain, not counting takeovers"
     )]
     Tries,
     /// `services/README.md`, "States": the codes of `execution.failed`.
-    #[error("an execution stops and fails for the reason that its history gives")]
+    #[error("the reason for which an execution stops or fails must match its history")]
     Reason,
-    /// `services/README.md`, "States": a stopping execution waits for the ends of what is in
-    /// flight. A completed one has done every step.
+    /// `services/README.md`, "States": a stopping execution waits for its running attempts to finish. In a
+    /// completed execution, every step is done.
     #[error(
-        "an execution ends only when nothing of it is under way, and completes only when all is done"
+        "an execution may finish only when no attempt is running, and complete only when all steps are done"
     )]
     EndedUnderWay,
     /// `services/README.md`, "The loop": facts are confirmed after the message was received, or at
     /// most half a second before the decision.
-    #[error("what is decided on the catalogue is decided on a fresh one")]
+    #[error("decisions must use a fresh catalog")]
     StaleFacts,
-    /// A decision is made on facts at least as new as those that the history names. With older
-    /// facts, the executor would ask for a verdict under a policy that the verifier no longer uses,
-    /// and would repeat that for as long as it shares those facts.
-    #[error("nothing is decided on an older catalogue than the history before it names")]
+    /// A decision uses facts at least as new as those that the history refers to. With older facts, the executor
+    /// would request a verdict under a policy that the verifier has replaced, and would repeat the request for as
+    /// long as it reuses those facts.
+    #[error("a decision must not use an older catalog than earlier events did")]
     FactsBackwards,
-    /// `services/README.md`, "The loop": the event names the position of the facts that it was
-    /// decided on.
-    #[error("a verdict names the policy and the trust that its position of the catalogue has")]
+    /// `services/README.md`, "The loop": the event contains the position of the facts that it is based on.
+    #[error("a verdict must specify the policy and trust that were active at its catalog position")]
     OtherPolicy,
     /// A plan is compiled only with skills that can run.
-    #[error("a plan is compiled, and a step started, only with skills that are enabled")]
+    #[error("plans may be compiled, and steps started, only with enabled skills")]
     SkillDisabled,
-    /// `services/README.md`, "The loop": when a step is dispatched, the facts of its start still
-    /// hold, or held a moment ago.
-    #[error("nothing is dispatched on a policy or a skill that changed well before")]
+    /// `services/README.md`, "The loop": when a step is dispatched, the facts of its start are still current, or
+    /// were a moment ago.
+    #[error("a step must not be dispatched on a stale policy or skill")]
     StaleDispatch,
     /// `services/README.md`, "Rules for everything": a process dispatches only after its own
     /// `step.started` is stored.
-    #[error("nothing is dispatched before its start is stored")]
+    #[error("an attempt must not be dispatched before its start is stored")]
     DispatchWithoutStart,
-    /// `services/README.md`, "Driving an execution": only the process that `step.started` names
-    /// dispatches the attempt.
-    #[error("nothing is dispatched whose attempt has ended or was taken over")]
+    /// `services/README.md`, "Driving an execution": only the owner in `step.started` dispatches the attempt.
+    #[error("an attempt must not be dispatched after it finished or was taken over")]
     DispatchSuperseded,
-    /// An attempt is dispatched once, and again only if the worker answered that it is still busy.
-    #[error("an attempt is dispatched once")]
+    /// An attempt is dispatched again only if the worker responded that it is still busy.
+    #[error("an attempt must be dispatched only once")]
     DispatchedTwice,
     /// `services/README.md`, "Rules for everything": no effect without a stored event.
-    #[error("no effect happens that was not dispatched")]
+    #[error("every effect must follow a dispatch")]
     EffectUnasked,
     /// An idempotency key has one effect, unless the outcome of an attempt was unknown.
-    #[error("an effect happens once, unless what became of an earlier attempt was unknown")]
+    #[error(
+        "an effect must happen only once, unless the outcome of an earlier attempt was unknown"
+    )]
     EffectTwice,
-    /// `services/README.md`, "States": the outcome is `not_done` only if the effect has certainly
-    /// not happened.
-    #[error("what is recorded as not done has not happened")]
+    /// `services/README.md`, "States": the outcome is `not_done` only if the effect has definitely not happened.
+    #[error("an attempt that is recorded as not done must have had no effect")]
     DoneAfterAll,
     /// A step is recorded as completed only if its effect has happened.
-    #[error("what is recorded as completed has happened")]
+    #[error("a step that is recorded as completed must have had its effect")]
     CompletedWithoutEffect,
-    /// A caller is told of a success only after the event that says so is stored.
-    #[error("what was answered is in the log")]
+    /// A caller receives a success response only after the corresponding event is stored.
+    #[error("every confirmed request must be in the log")]
     AnsweredUnstored,
-    /// `services/README.md`, "States": an accepted cancel is the reason for the end.
-    #[error("what was cancelled ends as cancelled")]
+    /// `services/README.md`, "States": an accepted cancellation determines the final status.
+    #[error("a cancelled execution must finish as cancelled")]
     CancelLost,
     /// `services/README.md`, "Rules for everything": nothing is parked silently.
-    #[error("once the faults have stopped everything ends")]
+    #[error("everything must finish after the faults have stopped")]
     NeverEnded,
-    /// `services/README.md`, "States": a deadline acts in every state that has not ended.
-    #[error("nothing is begun once the deadline of the intent has passed")]
+    /// `services/README.md`, "States": a deadline applies in every state that is not final.
+    #[error("no work may start after the intent's deadline")]
     AfterTheDeadline,
     /// An attempt whose `timeoutAt` has passed fails, and is not taken over.
-    #[error("an attempt is taken over before its time is out, and then it fails")]
+    #[error("an attempt may be taken over only before it times out")]
     TakeoverTooLate,
-    /// Applies only while every clock is right.
-    #[error("what is given up because its time is over was given all of it")]
+    /// Applies only while all clocks are correct.
+    #[error("nothing may expire before it is due")]
     GivenUpEarly,
-    /// `services/README.md`, "Rules for everything": an execution that waits has a wake-up that
-    /// will come.
-    #[error("whatever waits has a message pending for it, or the timer armed that it waits for")]
+    /// `services/README.md`, "Rules for everything": a waiting execution always has a future wake-up.
+    #[error("a waiting execution must have a pending message or the timers that it waits for")]
     Parked,
     /// `services/README.md`, "Driving an execution": the process that drives an execution writes
     /// nothing while another has its turn.
-    #[error("a request gets its turn, however quick the steps of an execution are")]
+    #[error("a request must get its turn, however fast the execution's steps are")]
     KeptOut,
     /// The time limit starts when the faults have stopped.
-    #[error("once the faults have stopped everything comes to rest in time")]
+    #[error("the system must become idle in time after the faults have stopped")]
     Stuck,
-    /// `schemas/plans.md`, "Lists": each item has a step of its own.
-    #[error("no item of a list is doubled or left out")]
+    /// `schemas/plans.md`, "Lists": each item has its own step.
+    #[error("each item of a list must have exactly one step")]
     ItemOnce,
-    /// `schemas/schedules.md`: each time of a schedule has one execution, whatever dies on the way.
-    #[error("a schedule runs once at each of its times, and never else")]
+    /// `schemas/schedules.md`: each scheduled time has one execution, even if processes crash.
+    #[error("a schedule must run once at each scheduled time, and at no other time")]
     ScheduledOnce,
-    /// `schemas/schedules.md`: what is missed is made up for, or told in an incident.
-    #[error("no time of a schedule is forgotten")]
+    /// `schemas/schedules.md`: a missed run is caught up or reported in an incident.
+    #[error("no scheduled time may be lost")]
     ScheduleForgets,
-    /// `schemas/schedules.md`: a run is left out while an earlier one is under way.
-    #[error("a schedule that runs one at a time never has two runs under way")]
+    /// `schemas/schedules.md`: a run is skipped while an earlier one is active.
+    #[error("a schedule that skips overlapping runs must not have two active runs")]
     OneAtATime,
-    /// `schemas/README.md`, "HTTP": another body under the same `Idempotency-Key` is a conflict.
-    #[error("a key that was used means the same request for ever")]
+    /// `schemas/README.md`, "HTTP": a different body with the same `Idempotency-Key` is a conflict.
+    #[error("an idempotency key must always identify the same request")]
     KeyReused,
     /// `services/README.md`, "Rules for everything": stored events stay readable.
-    #[error("everything that is stored or sent can be read")]
+    #[error("everything that is stored or sent must be readable")]
     Unreadable,
-    /// `services/README.md`, "Reading": `controlplane replay` decides everything again from the log
-    /// and compares.
-    #[error("every decision is derived again from what is stored")]
+    /// `services/README.md`, "Reading": `controlplane replay` derives every decision from the log again and
+    /// compares the results.
+    #[error("replay must reproduce every decision")]
     Replay,
     /// `services/README.md`, "Reading": the projector writes the SQL rows from the log.
-    #[error("the read model says what the log says")]
+    #[error("the read model must match the log")]
     ReadModel,
-    /// `services/README.md`, "The loop": an incident is raised for what can never be read, and
-    /// these worlds have nothing of that kind.
-    #[error("nothing happens that an operator has to look at")]
+    /// `services/README.md`, "The loop": an incident is raised for permanently unreadable data, and the simulation
+    /// has none.
+    #[error("no unexpected incident may be raised")]
     Incident,
 }
 
-/// The first rule that was broken, and where.
+/// The first rule violation, and where it occurred.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     pub rule: Rule,
@@ -318,7 +314,7 @@ impl std::fmt::Display for Violation {
     }
 }
 
-/// A broken rule, and what broke it.
+/// A violated rule, with details.
 #[derive(Debug)]
 pub(super) struct Fault {
     pub rule: Rule,

@@ -1,4 +1,4 @@
-//! The schedules, and the runs of each. Every schedule of these worlds runs every minute.
+//! Checks for schedules and their runs. Every simulated schedule runs once a minute.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +19,14 @@ use super::{
 
 const MINUTE_MS: i64 = 60_000;
 
-/// The code of the incident that tells of runs that came too late to be made up for.
+/// The code of the incident that reports runs that were too late to catch up.
 const MISSED: &str = "SCHEDULE_MISSED";
 
 #[derive(Default)]
 pub(super) struct Schedules {
-    /// All definitions, also those that were replaced or disabled.
+    /// All definitions, including replaced and disabled ones.
     definitions: Vec<Definition>,
-    /// True once everything stood still for so long that not every run is made up for.
+    /// True once the whole system was paused for too long to catch up on every run.
     may_miss: bool,
 }
 
@@ -43,7 +43,7 @@ struct Definition {
 struct Run {
     execution: ExecutionId,
     received_at: Timestamp,
-    /// The earlier run for which this one was left out.
+    /// The earlier run that caused this one to be skipped.
     after: Option<ExecutionId>,
 }
 
@@ -75,7 +75,7 @@ impl Schedules {
 }
 
 impl Auditor {
-    /// Notes that everything stands still for so long that runs are given up.
+    /// Records that the whole system is paused for so long that runs will be missed.
     pub fn runs_may_be_missed(&mut self) {
         self.books.schedules.may_miss = true;
     }
@@ -84,13 +84,13 @@ impl Auditor {
         code == MISSED && self.may_miss()
     }
 
-    /// Whether the clock of a process decides which runs are made up for. Two processes that are given the
-    /// same timer may then go on with different ones.
+    /// Returns whether catching up depends on the clock of a process. Two processes that receive the same timer may
+    /// then continue with different runs.
     fn may_miss(&self) -> bool {
         self.books.schedules.may_miss || !self.books.clocks_are_right
     }
 
-    /// Whether a schedule goes on for ever.
+    /// Returns whether any schedule is active, and would therefore run forever.
     pub fn is_scheduled(&self) -> bool {
         let mut definitions = self.books.schedules.definitions.iter();
         definitions.any(|it| !it.is_over)
@@ -108,12 +108,12 @@ impl Auditor {
         let schedules = &mut self.books.schedules;
         let mut definitions = schedules.definitions.iter_mut();
         let Some(definition) = definitions.find(|it| Some(it.event) == cause) else {
-            return broken(Rule::ScheduledOnce, format!("nothing defines {run:?}"));
+            return broken(Rule::ScheduledOnce, format!("no schedule defines {run:?}"));
         };
         let is_time =
             run.at > definition.created_at && run.at.as_millis().rem_euclid(MINUTE_MS) == 0;
         ensure(is_time, Rule::ScheduledOnce, || {
-            format!("{} is none of its times", run.at)
+            format!("{} is not a scheduled time", run.at)
         })?;
         let (execution, after) = (event.execution_id, run.after);
         let other = definition.runs.insert(
@@ -125,14 +125,14 @@ impl Auditor {
             },
         );
         ensure(other.is_none(), Rule::ScheduledOnce, || {
-            format!("{} is run twice", run.at)
+            format!("{} ran twice", run.at)
         })?;
         let skips = definition.overlap == Overlap::Skip;
         let mut others = schedules.runs().filter(|it| it.execution != execution);
         if let Some(after) = after {
             let is_run = others.any(|it| it.execution == after && it.after.is_none());
             return ensure(skips && is_run, Rule::OneAtATime, || {
-                format!("{} is left out for {after}", run.at)
+                format!("{} was skipped because of {after}", run.at)
             });
         }
         let is_open = |it: &&Run| {
@@ -142,11 +142,11 @@ impl Auditor {
         let open = others.find(is_open).filter(|_| skips && !may_miss);
         ensure(open.is_none(), Rule::OneAtATime, || {
             let open = open.map(|it| it.execution);
-            format!("{} begins while {open:?} is under way", run.at)
+            format!("{} started while {open:?} is active", run.at)
         })
     }
 
-    /// Checks that every time of a schedule has come, once nothing is left to be done.
+    /// Checks, when the system is idle, that every scheduled time has a run.
     pub fn rests_scheduled(&mut self, at: Timestamp) {
         self.check(at, None, |auditor| auditor.check_times(at));
     }
@@ -165,7 +165,7 @@ impl Auditor {
             let before = it.created_at.as_millis().div_euclid(MINUTE_MS);
             let last = now.as_millis().div_euclid(MINUTE_MS);
             let mut times = (before + 1..=last).map(|it| Timestamp::from_millis(it * MINUTE_MS));
-            // A missed run waits for the one before it, if that was submitted after its time.
+            // A missed run waits for the previous run if that one was submitted after the missed run's time.
             let last = it
                 .runs
                 .values()
@@ -176,19 +176,22 @@ impl Auditor {
                 .find(|time| !it.runs.contains_key(time))
                 .filter(|time| !waits(time));
             ensure(forgotten.is_none(), Rule::ScheduleForgets, || {
-                format!("{forgotten:?} is")
+                format!("{forgotten:?} has no run")
             })?;
         }
         Ok(())
     }
 
-    /// Checks that nothing was done by the runs that were left out.
+    /// Checks that skipped runs never started.
     pub(super) fn check_left_out(&self) -> Check {
         let left_out = self.books.schedules.runs().filter(|it| it.after.is_some());
         let mut executions = left_out.filter_map(|it| self.executions.get(&it.execution));
         let begun = executions.find(|it| it.runs > 0);
         ensure(begun.is_none(), Rule::OneAtATime, || {
-            format!("{:?} was left out, and began", begun.map(|it| it.id))
+            format!(
+                "{:?} started although it was skipped",
+                begun.map(|it| it.id)
+            )
         })
     }
 }

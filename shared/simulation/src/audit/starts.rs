@@ -1,5 +1,5 @@
-//! Checks on the starts of a step's attempts. Each is allowed, judged and approved, and follows the
-//! one before.
+//! Checks for the start of an attempt: it must be permitted, evaluated and approved, and must follow the previous
+//! attempt.
 
 use contracts::{
     canonical::Digest,
@@ -57,7 +57,7 @@ impl Execution {
             Rule::OtherThanPlanned,
             || {
                 format!(
-                    "step `{id}` is waited for until {}, not {timeout_at}",
+                    "step `{id}` times out at {}, expected {timeout_at}",
                     event.timeout_at
                 )
             },
@@ -73,7 +73,12 @@ impl Execution {
         ensure(
             books.has_received(event.owner, wake),
             Rule::StartUncaused,
-            || format!("attempt {} of step `{id}` names {wake:?}", event.attempt),
+            || {
+                format!(
+                    "attempt {} of step `{id}` refers to {wake:?}",
+                    event.attempt
+                )
+            },
         )?;
         books.has_own_key(self.id, event)?;
         let step = self.step(id)?;
@@ -81,7 +86,7 @@ impl Execution {
             step.key.is_none_or(|key| key == event.idempotency_key)
                 && !step.old_keys.contains(&event.idempotency_key),
             Rule::IdempotencyKey,
-            || format!("attempt {} of step `{id}` has another key", event.attempt),
+            || format!("attempt {} of step `{id}` has the wrong key", event.attempt),
         )?;
         step.key = Some(event.idempotency_key);
         if let Some(before) = step.attempts.get_mut(&last)
@@ -97,7 +102,7 @@ impl Execution {
             || {
                 let doubts = &step.doubts;
                 format!(
-                    "attempt {} of step `{id}` follows {doubts:?}, and nobody decided it",
+                    "attempt {} of step `{id}` follows {doubts:?} without such a decision",
                     event.attempt
                 )
             },
@@ -116,7 +121,7 @@ impl Execution {
         let id = &event.step_id;
         let ready = step.is_waiting() && self.has_what_it_needs(step);
         ensure(ready, Rule::StartUnready, || {
-            format!("step `{id}` was started at {:?}", step.state)
+            format!("step `{id}` was started in state {:?}", step.state)
         })?;
         ensure(!self.is_needless(step), Rule::StartNeedless, || {
             format!("step `{id}` was started")
@@ -124,15 +129,15 @@ impl Execution {
         let early = step.not_before.filter(|at| event.started_at < *at);
         ensure(early.is_none(), Rule::StartEarly, || {
             format!(
-                "step `{id}` was tried again at {}, before {early:?}",
+                "step `{id}` was retried at {}, before {early:?}",
                 event.started_at
             )
         })
     }
 
-    /// Checks that the skill is enabled, and that a verdict covers these inputs. The verdict must
-    /// be under the policy that was active at `catalogue`, the position that the start or the block
-    /// names. Where the plan's verdict does not cover the inputs, there must be a second one.
+    /// Checks that the skill is enabled and that a verdict covers these inputs. The verdict must be based on the
+    /// policy that was active at `catalogue`, the position in the start or block event. If the plan's verdict does
+    /// not cover the inputs, the step must have its own verdict.
     pub(super) fn is_judged(
         &self,
         id: &StepId,
@@ -151,7 +156,7 @@ impl Execution {
             .facts(self.aggregate.workspace(), &step.uses, catalogue);
         ensure(facts.enabled, Rule::SkillDisabled, || {
             format!(
-                "step `{id}` goes on with `{}` at position {catalogue}",
+                "step `{id}` continues with `{}` at position {catalogue}",
                 step.uses
             )
         })?;
@@ -169,18 +174,17 @@ impl Execution {
             )
         };
         ensure(inputs_known, Rule::Unjudged, || {
-            format!("no verdict on step `{id}` is on the inputs {inputs_digest}")
+            format!("no verdict on step `{id}` covers the inputs {inputs_digest}")
         })?;
         let active = facts.policy;
         ensure(policy == active, Rule::Unjudged, || {
             format!(
-                "step `{id}` was judged under {policy:?}, and {active:?} was active at position {catalogue}"
+                "step `{id}` was evaluated under {policy:?} while {active:?} was active at position {catalogue}"
             )
         })
     }
 
-    /// Checks that the inputs of a step are those of the plan, with what other steps brought in their
-    /// places.
+    /// Checks that a step has the planned inputs, with bindings resolved to the outputs of other steps.
     pub(super) fn has_its_inputs(&self, step: &Step, id: &StepId, found: Digest) -> Check {
         let nothing = step.undoes.is_some().then_some(Given::Nothing);
         let reversed = step.undoes.as_ref().and_then(|it| self.steps.get(it));
@@ -197,24 +201,20 @@ impl Execution {
         let planned = step.corrected.clone().or(planned);
         let planned = planned.map(|inputs| value_digest(&inputs));
         ensure(planned == Some(found), Rule::OtherThanPlanned, || {
-            format!("step `{id}` goes on with inputs {found}, not {planned:?}")
+            format!("step `{id}` continues with inputs {found}, expected {planned:?}")
         })
     }
 
-    /// Checks that policy permits the step and, where people must approve it, that enough of them
-    /// did.
+    /// Checks that policy permits the step and, if approval is required, that the quorum was reached.
     fn is_permitted(&self, step: &Step, event: &StepStarted) -> Check {
         let id = &event.step_id;
         let Some(verdict) = self.verdict_on(id, step) else {
-            return broken(
-                Rule::Unjudged,
-                format!("there is no verdict on step `{id}`"),
-            );
+            return broken(Rule::Unjudged, format!("step `{id}` has no verdict"));
         };
         let refused = verdict.verdict == Verdict::Blocked || verdict.tier >= RiskTier::Blocked;
         ensure(!refused, Rule::StartBlocked, || {
             format!(
-                "step `{id}` was started on {:?}, tier {:?}",
+                "step `{id}` was started with the verdict {:?}, tier {:?}",
                 verdict.verdict, verdict.tier
             )
         })?;
@@ -230,7 +230,7 @@ impl Execution {
         let Some(block) = &step.block else {
             return broken(
                 Rule::StartUnapproved,
-                format!("nobody was asked about step `{id}`"),
+                format!("no approval was requested for step `{id}`"),
             );
         };
         let votes = block.approved.len() as u64;
@@ -249,7 +249,7 @@ impl Execution {
                 .is_none_or(|rule| *rule == block.rule)
             && (block.rule.plan_hash_required || !high);
         ensure(same, Rule::StartUnapproved, || {
-            format!("the approval of step `{id}` is of another rule, tier, plan or inputs")
+            format!("the approval of step `{id}` is for a different rule, tier, plan or inputs")
         })
     }
 }
@@ -268,13 +268,13 @@ fn takes_over(step: &Step, event: &StepStarted, books: &Books) -> Check {
     let Some(before) = before else {
         return broken(
             Rule::TakeoverOfNothing,
-            format!("step `{id}` was taken over at {:?}", step.state),
+            format!("step `{id}` was taken over in state {:?}", step.state),
         );
     };
     ensure(
         before.inputs_digest == event.inputs_digest,
         Rule::OtherThanPlanned,
-        || format!("the takeover of step `{id}` has other inputs"),
+        || format!("the takeover of step `{id}` has different inputs"),
     )?;
     ensure(
         event.started_at < before.timeout_at,
@@ -282,7 +282,7 @@ fn takes_over(step: &Step, event: &StepStarted, books: &Books) -> Check {
         || {
             let (at, timeout_at) = (event.started_at, before.timeout_at);
             format!(
-                "attempt {} of step `{id}` is taken at {at}, and its time was out at {timeout_at}",
+                "attempt {} of step `{id}` took over at {at}, after the timeout at {timeout_at}",
                 event.attempt
             )
         },
@@ -290,7 +290,7 @@ fn takes_over(step: &Step, event: &StepStarted, books: &Books) -> Check {
     if before.owner == event.owner {
         return ensure(before.dispatched == 0, Rule::TakeoverFromItself, || {
             format!(
-                "attempt {} of step `{id}` follows one that is under way",
+                "attempt {} of step `{id}` follows one that is still running",
                 event.attempt
             )
         });
@@ -300,7 +300,7 @@ fn takes_over(step: &Step, event: &StepStarted, books: &Books) -> Check {
         Rule::TakeoverByForeignWake,
         || {
             format!(
-                "attempt {} of step `{id}` is by {}, who never had {:?}",
+                "attempt {} of step `{id}` is owned by {}, which never received {:?}",
                 event.attempt, event.owner, before.wake
             )
         },

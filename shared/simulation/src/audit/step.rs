@@ -1,4 +1,4 @@
-//! The books of one step, and of its attempts.
+//! The auditor's model of one step and its attempts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a fact of its own, and no two make a state"
+    reason = "the flags are independent and do not form a state machine"
 )]
 pub(super) struct Step {
     pub uses: Pin,
@@ -22,13 +22,13 @@ pub(super) struct Step {
     pub needs: Vec<StepId>,
     pub after: Vec<StepId>,
     pub when: Option<Condition>,
-    /// The inputs that a person gave in place of the plan's.
+    /// The inputs that a person supplied to replace the planned ones.
     pub corrected: Option<Value>,
     /// True if a step that it reads or reverses was reopened after the correction.
     pub is_correction_outdated: bool,
-    /// The last attempt before a person had the step done again.
+    /// The last attempt before the step was reopened.
     pub reopened_after: u32,
-    /// The step that this one undoes.
+    /// The step that this one compensates.
     pub undoes: Option<StepId>,
     pub is_undone: bool,
     pub is_read: bool,
@@ -37,22 +37,22 @@ pub(super) struct Step {
     /// The outputs of all steps when this one was reopened.
     pub earlier_outputs: BTreeMap<contracts::ids::StepId, Value>,
     pub was_blocked: bool,
-    /// The version of the event that ended the last attempt.
+    /// The version of the event that finished the last attempt.
     pub over_at: u64,
-    /// The same when the step was last reopened after completing.
+    /// The value of `over_at` when the step was last reopened after completing.
     pub earlier_over_at: u64,
-    /// The attempts that may have had their effect, whatever was decided since.
+    /// The attempts that may have had an effect, regardless of later decisions.
     pub may_be_done: BTreeSet<u32>,
-    /// True if an input comes from the output of another step.
+    /// True if an input is bound to the output of another step.
     pub is_bound: bool,
-    /// The inputs as the plan has them, with the places of outputs.
+    /// The planned inputs, with unresolved bindings.
     pub with: Value,
-    /// What the step brought, by the word of its worker or of a person.
+    /// The output, as reported by the worker or by a person.
     pub output: Option<Value>,
     pub retry: RetryPolicy,
     /// True if a person must decide whether the step is repeated after an unknown outcome.
     pub asks: bool,
-    /// The attempts that may have had their effect, and that nobody has decided to repeat.
+    /// The attempts with an unknown outcome that nobody has decided to repeat.
     pub doubts: BTreeSet<u32>,
     /// The time since which no worker has been available.
     pub awaits_worker_since: Option<Timestamp>,
@@ -60,42 +60,40 @@ pub(super) struct Step {
     pub state: State,
     /// The attempts of all runs, by number.
     pub attempts: BTreeMap<u32, Attempt>,
-    /// The number of starts in this run. Takeovers do not count, and neither do calls that found no
-    /// worker.
+    /// The number of starts in this run, excluding takeovers and calls that found no worker.
     pub tries: u32,
     pub key: Option<Digest>,
-    /// The keys that it had before a person had it done again.
+    /// The idempotency keys from before the step was reopened.
     pub old_keys: BTreeSet<Digest>,
-    /// The proposal that waits for its verdict.
+    /// The proposal that is waiting for its verdict.
     pub proposal: Option<Proposal>,
     pub judgement: Option<Judgement>,
     /// The latest block.
     pub block: Option<Block>,
-    /// Everyone who approved in any block. If a person voted under somebody else's name, both names
-    /// are listed.
+    /// Everyone who approved in any block. If a person voted on behalf of another, both are listed.
     pub voters: BTreeSet<PrincipalId>,
     pub was_rejected: bool,
-    /// True if the step waits until a hold is lifted.
+    /// True if the step is waiting for a hold to be lifted.
     pub is_held: bool,
-    /// The earliest time for the next try, which the last failure recorded.
+    /// The earliest time for the next try, as recorded by the last failure.
     pub not_before: Option<Timestamp>,
-    /// The runs after which a person said what became of the step.
+    /// The runs after which the step was resolved.
     pub resolved_after: BTreeSet<u32>,
-    /// True if a person said that the step was done.
+    /// True if a person resolved the step as done.
     pub is_done_by_word: bool,
-    /// The number of results that were reported from outside.
+    /// The number of externally reported results.
     pub reports: u32,
-    /// True if a result was reported and no end has been recorded since.
+    /// True if a result was reported and no completion or failure has been recorded since.
     pub is_reported: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum State {
-    /// The step is to be started, for the first time or again.
+    /// The step is waiting for its first or next attempt.
     Waiting,
-    /// An attempt is under way.
+    /// An attempt is running.
     Started(u32),
-    /// A worker has accepted an attempt, and will report its result from outside.
+    /// A worker has accepted an attempt, and will report its result asynchronously.
     Accepted(u32),
     Completed,
     Failed,
@@ -109,16 +107,15 @@ pub(super) struct Attempt {
     pub stored_at: Timestamp,
     pub timeout_at: Timestamp,
     pub inputs_digest: Digest,
-    /// The catalogue position of the facts on which the attempt was started.
+    /// The catalog position of the facts on which the attempt was started.
     pub catalogue: u64,
     pub was_taken_over: bool,
     pub end: Option<End>,
     /// True if the outcome was ever recorded as unknown, even if it became known later.
     pub was_unknown: bool,
-    /// The time at which the attempt was taken over or ended, whichever came first.
+    /// The time at which the attempt was taken over or finished, whichever happened first.
     pub over_at: Option<Timestamp>,
-    /// Counts how often the worker was asked. The next two count how often it was still busy, and
-    /// how often it had the effect.
+    /// The number of requests to the worker. The next two fields count its busy responses and its effects.
     pub dispatched: u32,
     pub in_progress: u32,
     pub effects: u32,
@@ -133,7 +130,7 @@ pub(super) enum End {
 pub(super) struct Proposal {
     pub version: u64,
     pub inputs_digest: Digest,
-    /// The catalogue position that the verdict must have seen.
+    /// The minimum catalog position for the verdict.
     pub asked: u64,
 }
 
@@ -151,7 +148,7 @@ pub(super) struct Block {
     /// The risk tier in the verdict for which the block was opened.
     pub tier: RiskTier,
     pub expires_at: Timestamp,
-    /// The people whose approval counts.
+    /// The approvers whose votes count.
     pub approved: BTreeSet<PrincipalId>,
 }
 
@@ -211,7 +208,7 @@ impl Step {
         self.state == State::Waiting && self.proposal.is_none() && self.open_block().is_none()
     }
 
-    /// The number of the attempt that is under way.
+    /// Returns the number of the running attempt.
     pub fn under_way(&self) -> Option<u32> {
         match self.state {
             State::Started(number) | State::Accepted(number) => Some(number),
@@ -219,7 +216,7 @@ impl Step {
         }
     }
 
-    /// The block that waits for votes.
+    /// Returns the block that is waiting for votes.
     pub fn open_block(&self) -> Option<&Block> {
         let waits = self.state == State::Waiting && self.proposal.is_none();
         self.block
@@ -227,17 +224,17 @@ impl Step {
             .filter(|block| waits && !block.is_passed())
     }
 
-    /// Returns whether a worker does the step.
+    /// Returns whether a worker performs the step.
     pub fn is_workers(&self) -> bool {
         !is_builtin(&self.uses)
     }
 
-    /// Returns whether the step ends by itself, and no process works on it.
+    /// Returns whether the step only waits, with no process working on it.
     pub fn is_wait(&self) -> bool {
         self.uses.key.as_str() == "core.wait" || self.is_gate()
     }
 
-    /// Returns whether the step waits for a message from outside.
+    /// Returns whether the step waits for a signal.
     pub fn is_gate(&self) -> bool {
         self.uses.key.as_str() == "core.signal"
     }
@@ -292,7 +289,7 @@ impl Attempt {
         self.over_at.get_or_insert(at);
     }
 
-    /// Returns whether the effect happened although it was recorded as certainly not done.
+    /// Returns whether the effect happened although it was recorded as definitely not done.
     pub fn is_done_after_all(&self) -> bool {
         self.effects > 0 && self.end == Some(End::Failed(EffectOutcome::NotDone))
     }
@@ -310,8 +307,7 @@ impl Block {
     }
 }
 
-/// Returns whether a skill is part of the build. Such a skill is never installed or disabled, and
-/// no worker serves it.
+/// Returns whether a skill is built in. Built-in skills are never installed or disabled, and need no worker.
 pub(super) fn is_builtin(pin: &Pin) -> bool {
     matches!(pin.key.as_str(), "core.echo" | "core.wait" | "core.signal")
 }
