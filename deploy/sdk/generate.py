@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Writes the types of every operation for both packages, from `schemas/http/openapi.json`.
+"""Generates the operation types for both packages from `schemas/http/openapi.json`.
 
-Run it after that file has changed, and build the TypeScript package then. With `--check` it writes nothing, and ends
-with 1 if the types are not the ones that it would write.
+Run it after that file changes, then build the TypeScript package. With `--check`, it writes nothing and exits with code
+1 if the generated files are out of date.
 """
 
 import argparse
@@ -29,9 +29,9 @@ class Operation(NamedTuple):
     name: str
     input: str
     output: str
-    # True if it can be asked for without any input.
+    # True if the operation requires no input.
     is_free: bool
-    # True if a repeated request is recognised by its `Idempotency-Key`.
+    # True if repeated requests are deduplicated by `Idempotency-Key`.
     has_key: bool
 
 
@@ -43,7 +43,7 @@ class Member(NamedTuple):
 
 
 class Language(NamedTuple):
-    """The spelling of types in one language."""
+    """The type syntax of one language."""
 
     text: str
     whole: str
@@ -58,7 +58,7 @@ class Language(NamedTuple):
         return f"Literal[{', '.join(spelt)}]" if self is PY else " | ".join(spelt)
 
     def type(self, schema: Schema) -> str:
-        """The type of a value. A member that may be null may as well be absent, and the API leaves it out."""
+        """Returns the type of a value. A nullable field is treated as optional, because the API omits null fields."""
         if "$ref" in schema:
             return str(schema["$ref"]).removeprefix(REFERENCE)
         for choice in ("anyOf", "oneOf"):
@@ -73,7 +73,7 @@ class Language(NamedTuple):
         return " | ".join(self.of(kind, schema) for kind in kinds) or self.anything
 
     def any_of(self, parts: list[Schema]) -> str:
-        # One `Literal` for all texts reads better than one for each.
+        # One `Literal` for all strings is more readable than one per string.
         texts = [value for part in parts for value in part.get("enum", [part["const"]] if "const" in part else [])]
         others = [self.type(part) for part in parts if "enum" not in part and "const" not in part]
         return " | ".join(([self.literal(texts)] if texts else []) + others)
@@ -120,7 +120,7 @@ def references(schema: Any) -> Iterator[str]:
 
 
 def reached(api: Schema, names: list[str]) -> dict[str, Schema]:
-    """The schemas that the named ones need, each after what it needs itself, unless two need each other."""
+    """Returns the named schemas and their dependencies, with dependencies first except in cycles."""
     schemas = api["components"]["schemas"]
     found: dict[str, Schema] = {}
     seen: set[str] = set()
@@ -138,7 +138,7 @@ def reached(api: Schema, names: list[str]) -> dict[str, Schema]:
 
 
 def variants(schema: Schema) -> list[Schema]:
-    """The objects of which a value is one."""
+    """Returns the object variants of a `oneOf` schema."""
     return [part for part in schema.get("oneOf", []) if "properties" in part]
 
 
@@ -155,14 +155,14 @@ def members(language: Language, schema: Schema) -> list[Member]:
 
 
 def wrapped(text: str, indent: str, first: str, then: str) -> list[str]:
-    """Comment lines of a description, whose paragraphs may have line ends of their own."""
+    """Wraps a description into comment lines. Its paragraphs may already contain line breaks."""
     room = WIDTH - len(indent) - max(len(first), len(then))
     lines = [line for part in text.split("\n\n") for line in textwrap.wrap(part, room, break_long_words=False)]
     return [f"{indent}{then if number else first}{line}" for number, line in enumerate(lines)]
 
 
 def alias(begin: str, type: str, end: str = "") -> list[str]:
-    """The definition of a name, on several lines if it is a long list of texts."""
+    """Returns a type alias, split across lines if it is a long list of strings."""
     if len(begin + type + end) <= WIDTH:
         return [begin + type + end]
     parts = textwrap.wrap(type.removeprefix("Literal[").removesuffix("]"), WIDTH - 4, break_long_words=False)
@@ -260,14 +260,14 @@ def typescript(api: Schema) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--check", action="store_true", help="write nothing; say whether the types are the right ones")
+    parser.add_argument("--check", action="store_true", help="check that the types are up to date; write nothing")
     options = parser.parse_args()
     api = json.loads(API.read_text())
     written = {PYTHON: python(api), TYPESCRIPT: typescript(api)}
     old = [path for path, text in written.items() if not path.is_file() or path.read_text() != text]
     for path in old:
         if options.check:
-            print(f"{path.relative_to(HERE.parents[1])} is not what the API says: run deploy/sdk/generate.py")
+            print(f"{path.relative_to(HERE.parents[1])} is out of date: run deploy/sdk/generate.py")
         else:
             path.write_text(written[path])
             print(f"wrote {path.relative_to(HERE.parents[1])}")

@@ -1,4 +1,4 @@
-"""Asks for things as a user of the package would. Says what is not as it should be, and ends with 1 then."""
+"""Exercises the client as a user of the package would. Reports any failure and exits with code 1."""
 
 import asyncio
 import os
@@ -19,7 +19,7 @@ def submits(plane: ControlPlane) -> None:
 
 
 def loses_answers() -> None:
-    """Each first answer is lost, after its request was carried out."""
+    """Drops the first response on each path, after the request has been processed."""
     lost = set[str]()
 
     def lose(response: httpx.Response) -> None:
@@ -36,12 +36,12 @@ def loses_answers() -> None:
 def is_refused(plane: ControlPlane) -> None:
     try:
         plane.wait(plane.submit("Do nothing", draft=FAULTY))
-        raise AssertionError("a faulty plan is executed")
+        raise AssertionError("an invalid plan was executed")
     except ExecutionFailed as failed:
         assert [finding["code"] for finding in failed.findings] == ["UNKNOWN_ACTION", "UNKNOWN_SKILL"], failed
     try:
         plane.submit("x", draft=HELLO, idempotency_key="hello")
-        raise AssertionError("another intent has the same key")
+        raise AssertionError("a different intent was accepted with the same key")
     except Refused as refused:
         assert (refused.code, refused.status) == ("IDEMPOTENCY_CONFLICT", 409), refused
 
@@ -53,7 +53,7 @@ def calls_tools(plane: ControlPlane) -> None:
     assert plane.call("support.desk/handle", {"about": "later"}) == {"ticket": "later", "closed": True}
     try:
         plane.call("support.desk/handle", {"about": "refused"})
-        raise AssertionError("a failure is taken for a success")
+        raise AssertionError("a failed call was reported as successful")
     except ExecutionFailed as failed:
         assert "NO_SUCH_TICKET" in str(failed), failed
 
@@ -67,7 +67,7 @@ async def waits_for_people(plane: AsyncControlPlane, approver: AsyncControlPlane
         await asyncio.sleep(0.05)
     try:
         await plane.wait(execution, timeout=0.1)
-        raise AssertionError("nobody has approved")
+        raise AssertionError("the execution finished without approval")
     except StillRunning as running:
         assert running.waits_for == ["approval"], running
     assert approvals[0]["inputs"] == refund

@@ -1,4 +1,4 @@
-"""Does what it is asked for in words, and writes each effect into a file."""
+"""A test worker whose inputs select its behavior. It records each effect in a file."""
 
 import asyncio
 import logging
@@ -16,7 +16,7 @@ reports = set[asyncio.Task[None]]()
 
 
 class Kill(logging.Handler):
-    """Ends the process between an effect and its answer, where the worker says that the effect is done."""
+    """Kills the process between an effect and its response, when the worker logs that the effect is done."""
 
     def emit(self, record: logging.LogRecord) -> None:
         if "done" in record.getMessage() and EFFECTS.read_text().endswith("killed\n"):

@@ -1,36 +1,36 @@
 import type { ApprovalSummary, ExecutionRecord, Mode, Operations } from './operations.js';
 import { type Tool } from './tools.js';
 export interface Settings {
-    /** CONTROL_PLANE_URL where it is left out. */
+    /** Defaults to CONTROL_PLANE_URL. */
     url?: string;
-    /** CONTROL_PLANE_TOKEN where it is left out. A function is called for each request. */
+    /** Defaults to CONTROL_PLANE_TOKEN. If this is a function, it is called for each request. */
     token?: string | (() => string | Promise<string>);
-    /** The workspace of the token where it is left out. */
+    /** Defaults to the token's workspace. */
     workspace?: string;
-    /** The time for which a request is repeated while nobody answers it: 60 s where it is left out. */
+    /** How long a request is retried while the API is unavailable. Defaults to 60 s. */
     patienceMs?: number;
 }
 export interface Intent {
     draft?: object;
-    /** The name of a playbook of an installed skill. */
+    /** The name of a playbook in an installed skill. */
     playbook?: string;
     params?: object;
     mode?: Mode;
-    /** The same key is the same execution. One is drawn where it is left out. */
+    /** Reusing a key returns the same execution. Defaults to a random key. */
     idempotencyKey?: string;
 }
 export interface Waiting {
-    /** The time after which `StillRunning` is thrown. */
+    /** How long to wait before throwing `StillRunning`. */
     timeoutMs?: number;
     signal?: AbortSignal;
 }
 /** A completed execution. */
 export interface Outcome {
     execution: ExecutionRecord;
-    /** By the ids of the steps. Empty if the caller may not see the payloads of others. */
+    /** Outputs by step ID. Empty if the caller is not allowed to read other principals' payloads. */
     outputs: Record<string, unknown>;
 }
-/** The right to report what became of a call. Keep it as secret as a password. */
+/** The credential for reporting the outcome of a call. Protect it like a password. */
 export interface Ticket {
     executionId: string;
     stepId: string;
@@ -46,28 +46,28 @@ type Asked<Given> = object extends Given ? [input?: Given, options?: Options] : 
 export declare class ControlPlane {
     #private;
     constructor({ url, token, workspace, patienceMs }?: Settings);
-    /** Submits an intent, and returns the id of its execution. */
+    /** Submits an intent and returns its execution ID. */
     submit(text: string, intent?: Intent): Promise<string>;
-    /** Follows an execution to its end. Throws `ExecutionFailed` if it is not completed. */
+    /** Waits for an execution to finish. Throws `ExecutionFailed` if it does not complete successfully. */
     wait(executionId: string, { timeoutMs, signal }?: Waiting): Promise<Outcome>;
-    /** The installed actions, as a language model is told of them. */
+    /** Returns the installed actions as tool definitions for a language model. */
     tools(filter?: {
         text?: string;
         skill?: string;
     }): Promise<Tool[]>;
-    /** Has the control plane do what a model's tool call asks for, and returns the output. */
+    /** Runs a model's tool call through the control plane and returns the output. */
     call(tool: string | Tool, given: object | string, options?: Waiting & {
         text?: string;
         idempotencyKey?: string;
     }): Promise<unknown>;
-    /** The steps that wait for the caller's vote, or for anyone's. */
+    /** Lists the approvals pending the caller's vote, or all pending approvals if `everyones` is true. */
     approvals({ everyones }?: {
         everyones?: boolean | undefined;
     }): Promise<ApprovalSummary[]>;
-    /** Votes for exactly what the approval shows: this plan, and these inputs. */
+    /** Approves exactly the plan and inputs that the approval shows. */
     approve(approval: ApprovalSummary, note?: string): Promise<void>;
     reject(approval: ApprovalSummary, reason: string): Promise<void>;
-    /** Asks for any operation of the API. */
+    /** Calls any API operation. */
     ask<Name extends keyof Operations>(operation: Name, ...[input, options]: Asked<Input<Name>>): Promise<Output<Name>>;
 }
 export {};

@@ -1,11 +1,11 @@
 import { ControlPlaneError, ExecutionFailed, Refused, StillRunning, Unreachable } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
 import { argumentsOf, asData, hexadecimal, toolsOf, usesOf } from './tools.js';
-/** The longest time for one answer. Some operations wait up to 10 s for what another service decides. */
+/** The response timeout. Some operations wait up to 10 s for another service's decision. */
 const ANSWERED_WITHIN_MS = 30_000;
-/** A feed says something every 15 s, so a longer silence means that the connection is gone. */
+/** A feed sends data every 15 s, so a longer silence means that the connection is lost. */
 const FEED_SILENCE_MS = 45_000;
-/** Refusals that pass by themselves. */
+/** HTTP statuses of transient errors. */
 const PASSING = new Set([429, 502, 503, 504]);
 const ENDED = new Set(['completed', 'failed', 'rejected', 'corrupt']);
 export class ControlPlane {
@@ -20,20 +20,20 @@ export class ControlPlane {
         this.#workspace = workspace;
         this.#patienceMs = patienceMs;
         if (!/^https?:\/\//.test(this.#url)) {
-            throw new ControlPlaneError('NOT_CONFIGURED', `\`${this.#url}\` is no URL with http:// or https://`);
+            throw new ControlPlaneError('NOT_CONFIGURED', `invalid URL \`${this.#url}\`: use http:// or https://`);
         }
     }
-    /** Submits an intent, and returns the id of its execution. */
+    /** Submits an intent and returns its execution ID. */
     async submit(text, intent = {}) {
         const { draft, playbook, params = {}, mode, idempotencyKey } = intent;
         const workspaceId = this.#workspace ?? (await this.#whoAmI()).workspace;
         const metadata = playbook === undefined ? undefined : { playbook, params };
-        // The request is repeated under the same key, so that it stays one execution if an answer is lost.
+        // Retries use the same key, so a lost response does not create a second execution.
         const key = idempotencyKey ?? hexadecimal(crypto.getRandomValues(new Uint8Array(16)));
         const input = { workspaceId, text, draft, metadata, mode };
         return (await this.ask('intent.submit', input, { idempotencyKey: key })).executionId;
     }
-    /** Follows an execution to its end. Throws `ExecutionFailed` if it is not completed. */
+    /** Waits for an execution to finish. Throws `ExecutionFailed` if it does not complete successfully. */
     async wait(executionId, { timeoutMs, signal } = {}) {
         const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
         const stop = either(signal, timeout);
@@ -56,11 +56,11 @@ export class ControlPlane {
             throw new StillRunning(executionId, execution.waitingFor ?? []);
         }
     }
-    /** The installed actions, as a language model is told of them. */
+    /** Returns the installed actions as tool definitions for a language model. */
     async tools(filter = {}) {
         return toolsOf(await this.#all('action.list', { text: filter.text, skillKey: filter.skill }));
     }
-    /** Has the control plane do what a model's tool call asks for, and returns the output. */
+    /** Runs a model's tool call through the control plane and returns the output. */
     async call(tool, given, options = {}) {
         let uses = typeof tool === 'string' ? tool : tool.uses;
         if (!uses.includes('/'))
@@ -70,24 +70,24 @@ export class ControlPlane {
         const execution = await this.submit(text, { draft, idempotencyKey });
         return (await this.wait(execution, waiting)).outputs.call;
     }
-    /** The steps that wait for the caller's vote, or for anyone's. */
+    /** Lists the approvals pending the caller's vote, or all pending approvals if `everyones` is true. */
     approvals({ everyones = false } = {}) {
         return this.#all('approval.list', { all: everyones });
     }
-    /** Votes for exactly what the approval shows: this plan, and these inputs. */
+    /** Approves exactly the plan and inputs that the approval shows. */
     async approve(approval, note) {
         await this.ask('execution.approve', { ...seen(approval), approvedBy: (await this.#whoAmI()).id, note });
     }
     async reject(approval, reason) {
         await this.ask('execution.reject', { ...seen(approval), rejectedBy: (await this.#whoAmI()).id, reason });
     }
-    /** Asks for any operation of the API. */
+    /** Calls any API operation. */
     async ask(operation, ...[input, options = {}]) {
         const headers = { 'Content-Type': 'application/json' };
         if (options.idempotencyKey !== undefined)
             headers['Idempotency-Key'] = options.idempotencyKey;
         const request = { method: 'POST', headers, body: stringifyExact(input ?? {}) };
-        // Schemas are passed on to model libraries, which cannot serialise a `bigint`.
+        // Schemas are passed on to model libraries, which cannot serialize a `bigint`.
         const parse = /^(action|skill)\./.test(operation) ? JSON.parse : parseExact;
         return this.#answer(`/v1/${operation}`, request, options.signal, parse);
     }
@@ -122,7 +122,7 @@ export class ControlPlane {
         } while (cursor !== undefined);
         return items;
     }
-    /** Reads the feed of an execution to its end, and returns its last position. */
+    /** Reads an execution's feed to the end and returns the last position. */
     async #follow(executionId, begin, stop) {
         const feed = new Feed(begin);
         while (true) {
@@ -143,7 +143,7 @@ export class ControlPlane {
                 }
             }
             catch (error) {
-                // A feed that broke off goes on, on another connection.
+                // An interrupted feed resumes on a new connection.
                 if (stop?.aborted || error instanceof ControlPlaneError)
                     throw error;
             }
@@ -163,7 +163,7 @@ export class ControlPlane {
                 return parse(text);
             }
             catch {
-                throw new Refused('NOT_JSON', 'what answers is not the API: check the URL', [], response.status);
+                throw new Refused('NOT_JSON', 'the response is not from the API: check the URL', [], response.status);
             }
         }, stop);
     }
@@ -177,9 +177,9 @@ export class ControlPlane {
     }
     #lost(error) {
         const cause = error instanceof Error ? (error.cause ?? error) : error;
-        throw new Unreachable(`${this.#url} does not answer (${cause}): check that it runs, and the URL`);
+        throw new Unreachable(`cannot reach ${this.#url} (${cause}): check the URL and that the API is up`);
     }
-    /** Repeats a request until it is answered. The control plane takes a repeated command once. */
+    /** Retries a request until it gets a response. The control plane deduplicates repeated commands. */
     async #repeat(send, stop) {
         const until = Date.now() + this.#patienceMs;
         for (let longest = 100;; longest = Math.min(2 * longest, 5_000)) {
@@ -189,7 +189,7 @@ export class ControlPlane {
             catch (error) {
                 stop?.throwIfAborted();
                 const isPassing = error instanceof Unreachable || PASSING.has(error.status ?? 0);
-                // Many clients that lose the same connection come back one after the other.
+                // Jitter keeps clients that were disconnected together from reconnecting at the same time.
                 const after = Math.max(longest * (0.5 + Math.random() / 2), retryAfterMs.get(error) ?? 0);
                 if (!isPassing || Date.now() + after > until)
                     throw error;
@@ -209,7 +209,7 @@ class Feed {
         this.#next = position;
     }
     take(part) {
-        // Only the new text is searched, because a line may have megabytes.
+        // Search only the new text, because a line can be megabytes long.
         const lines = this.#decoder.decode(part, { stream: true }).split('\n');
         lines[0] = this.#rest + lines[0];
         this.#rest = lines.pop() ?? '';
@@ -221,7 +221,7 @@ class Feed {
         }
     }
 }
-/** Aborts a connection on which nothing is heard any more. */
+/** Aborts a connection that has stopped receiving data. */
 class Silence {
     #controller = new AbortController();
     #timer;
@@ -238,7 +238,7 @@ class Silence {
         clearTimeout(this.#timer);
     }
 }
-/** The pause that a refusal asks for. */
+/** The delay requested by the `Retry-After` header of each rejection. */
 const retryAfterMs = new WeakMap();
 async function refusal(response) {
     const text = await response.text().catch(() => '');
@@ -248,7 +248,7 @@ async function refusal(response) {
         refused = new Refused(code, detail, findings, response.status);
     }
     catch {
-        const said = text.slice(0, 200).trim() || 'no reason is given';
+        const said = text.slice(0, 200).trim() || 'no reason given';
         refused = new Refused(`HTTP_${response.status}`, said, [], response.status);
     }
     retryAfterMs.set(refused, 1000 * (Number(response.headers.get('retry-after')) || 0));
@@ -283,5 +283,5 @@ function setting(name, argument) {
     const value = globalThis.process?.env[name];
     if (value)
         return value;
-    throw new ControlPlaneError('NOT_CONFIGURED', `give \`${argument}\`, or set ${name}`);
+    throw new ControlPlaneError('NOT_CONFIGURED', `pass \`${argument}\` or set ${name}`);
 }

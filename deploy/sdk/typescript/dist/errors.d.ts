@@ -1,46 +1,46 @@
 import type { ExecutionRecord, Finding } from './operations.js';
-/** The class of all errors of this package. Each has a stable code, and a text that says what to do next. */
+/** The base class of all errors in this package. Each has a stable code and an actionable message. */
 export declare class ControlPlaneError extends Error {
     readonly code: string;
-    /** Every fault of what was sent, each with its place. */
+    /** Every problem found in the request, each with its path. */
     readonly findings: Finding[];
-    /** The HTTP status, where the API has refused a request. */
+    /** The HTTP status, if the API rejected the request. */
     readonly status?: number | undefined;
     name: string;
     constructor(code: string, message: string, 
-    /** Every fault of what was sent, each with its place. */
+    /** Every problem found in the request, each with its path. */
     findings?: Finding[], 
-    /** The HTTP status, where the API has refused a request. */
+    /** The HTTP status, if the API rejected the request. */
     status?: number | undefined);
 }
-/** The API has answered that it does not do what was asked. */
+/** The API rejected the request. */
 export declare class Refused extends ControlPlaneError {
     name: string;
 }
-/** The control plane did not answer for as long as the client is patient. */
+/** The control plane did not respond within the client's retry period (`patienceMs`). */
 export declare class Unreachable extends ControlPlaneError {
     name: string;
     constructor(message: string);
 }
-/** The time to wait is over, and the execution goes on. It can be waited for again. */
+/** The wait timed out while the execution was still running. You can wait for it again. */
 export declare class StillRunning extends ControlPlaneError {
     readonly executionId: string;
-    /** Such as `approval`, where it waits for people. */
+    /** What the execution is waiting for, such as `approval` when it needs votes. */
     readonly waitsFor: string[];
     name: string;
     constructor(executionId: string, 
-    /** Such as `approval`, where it waits for people. */
+    /** What the execution is waiting for, such as `approval` when it needs votes. */
     waitsFor: string[]);
 }
-/** The execution has ended without success, or its plan was refused. */
+/** The execution finished unsuccessfully, or its plan was rejected. */
 export declare class ExecutionFailed extends ControlPlaneError {
     readonly execution: ExecutionRecord;
-    /** Of the steps that were done before. */
+    /** The outputs of the steps that completed before the failure. */
     readonly outputs: Record<string, unknown>;
     name: string;
-    /** The steps whose effect may have happened, with nobody knowing. */
+    /** The steps with an unknown outcome: their effect may have occurred. */
     readonly mayHaveBeenDone: string[];
     constructor(execution: ExecutionRecord, 
-    /** Of the steps that were done before. */
+    /** The outputs of the steps that completed before the failure. */
     outputs: Record<string, unknown>);
 }

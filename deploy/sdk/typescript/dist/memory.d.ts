@@ -1,5 +1,5 @@
 import type { Ticket } from './client.js';
-/** What to do about a call. */
+/** How to handle a call. */
 export type Next = {
     do: 'act';
     isInDoubt: boolean;
@@ -11,18 +11,18 @@ export type Next = {
     isInDoubt: boolean;
 };
 /**
- * What became of each call, by its idempotency key. With a file it outlives the process: each line is what was last
- * known of one key. One process at a time may use a file.
+ * Stores the outcome of each call by idempotency key. With a file, the records survive restarts: each line holds the
+ * latest state of one key. Only one process at a time may use a file.
  */
 export declare class Memory {
     #private;
     constructor(path?: string);
-    /** Says what to do about a call, and records that it is being worked on if that is to act. */
+    /** Decides how to handle a call, and marks it as in progress if the handler should run. */
     begin(key: string, run: string, ticket: Ticket, may: {
         repeat: boolean;
         act: boolean;
     }): Next;
-    /** Records an accepted call. Returns the answer to it: its end may have been reported already. */
+    /** Records an accepted call. Returns its response, which is the result if that has already been reported. */
     accepted(key: string, answer: string, withinMs: number): string;
     end(key: string, state: 'done' | 'failed' | 'unknown', answer?: string): void;
     ticket(key: string): Ticket | undefined;

@@ -1,5 +1,5 @@
 import type { ActionSummary } from './operations.js';
-/** An installed action, as language models are told of their tools. */
+/** An installed action, as a tool definition for a language model. */
 export interface Tool {
     name: string;
     description: string;
@@ -10,10 +10,10 @@ export interface Tool {
     action: ActionSummary;
 }
 export declare function toolsOf(actions: ActionSummary[]): Promise<Tool[]>;
-/** The action of a tool. `actions` are all that are installed. */
+/** Returns the action for a tool name. `actions` must list all installed actions. */
 export declare function usesOf(name: string, actions: ActionSummary[]): Promise<string>;
-/** The arguments of a call, which some models give as text. */
+/** Returns the arguments of a call, which some models pass as a JSON string. */
 export declare function argumentsOf(uses: string, given: object | string): object;
-/** The inputs of a step that pass these arguments unchanged. Arguments that refer to a secret stay plan syntax. */
+/** Returns step inputs that pass the arguments unchanged. Arguments that reference a secret remain plan syntax. */
 export declare function asData(given: object): object;
 export declare function hexadecimal(bytes: Uint8Array): string;

@@ -1,7 +1,7 @@
-/** A worker: functions that are called for the actions of a skill, over NATS. */
+/** A worker that serves a skill's actions over NATS by calling handler functions. */
 import { ControlPlane } from './client.js';
 export { ControlPlaneError } from './errors.js';
-/** Thrown by a function to say that the effect has not happened. */
+/** Thrown by a handler to report that the effect did not occur. */
 export declare class Failure extends Error {
     readonly code: string;
     name: string;
@@ -10,14 +10,14 @@ export declare class Failure extends Error {
         retryable?: boolean | undefined;
     });
 }
-/** The answer that a call is done later. `Call.accept` makes it. */
+/** A response indicating that the call will complete asynchronously. Create it with `Call.accept`. */
 export declare class Accepted {
     readonly withinMs: number;
     constructor(withinMs: number);
 }
 export interface Call<Inputs = Record<string, unknown>> {
     inputs: Inputs;
-    /** The same for every repetition of one effect. Hand it on to whoever has the effect. */
+    /** The idempotency key, identical for every retry of an effect. Pass it to the system that performs the effect. */
     key: string;
     skill: string;
     action: string;
@@ -25,26 +25,26 @@ export interface Call<Inputs = Record<string, unknown>> {
     stepId: string;
     runId: string;
     attempt: number;
-    /** True if an earlier call with this key broke off, and may have had its effect. */
+    /** True if an earlier call with this key was interrupted and may have taken effect. */
     mayHaveBeenDone: boolean;
     /** W3C trace context. */
     traceparent?: string;
-    /** Says that the work goes on after the answer. `Worker.report` tells its end. */
+    /** Indicates that the work continues after the response. Report the outcome with `Worker.report`. */
     accept(withinMs: number): Accepted;
 }
 export type Output = object | Accepted | void;
 export interface ActionOptions {
-    /** The key of the skill with `-` for each `.` where it is left out, and there is no manifest of it. */
+    /** For a skill without a manifest, defaults to the skill key with each `.` replaced by `-`. */
     entryPoint?: string;
     /** A JSON Schema of the inputs. */
     input?: object;
     /**
-     * The function may run again after it broke off, because it changes nothing or looks first whether its effect is
-     * there. By a manifest this is so for `read` and `write`.
+     * Allows the handler to run again after an interruption. Set it if the handler changes nothing or first checks
+     * whether its effect has already occurred. With a manifest, it defaults to true for `read` and `write` effects.
      */
     mayRepeat?: boolean;
 }
-/** The members of a skill's manifest that a worker reads. */
+/** The fields of a skill manifest that a worker reads. */
 export interface Manifest {
     skill: {
         key: string;
@@ -58,22 +58,22 @@ export interface Manifest {
     } | null;
 }
 export interface WorkerOptions {
-    /** The file that keeps what became of the calls over restarts. One process at a time may use it. */
+    /** The file that preserves call outcomes across restarts. Only one process at a time may use it. */
     memory?: string;
-    /** The manifests of the skills. With them, entry points are known, and inputs are checked if there is `ajv`. */
+    /** The skills' manifests, used to look up entry points and, if `ajv` is set, to validate inputs. */
     manifests?: Manifest[];
-    /** Checks inputs: `new Ajv2020()` of the package `ajv`, or what has the same method. */
+    /** The input validator: `new Ajv2020()` from the `ajv` package, or any object with the same method. */
     ajv?: {
         compile(schema: object): Validate;
     };
     workspace?: string;
-    /** The address of the broker, or several with commas: CONTROL_PLANE_NATS_URL where it is left out. */
+    /** The broker address, or a comma-separated list of addresses. Defaults to CONTROL_PLANE_NATS_URL. */
     url?: string;
-    /** CONTROL_PLANE_NATS_USER where it is left out, or `worker`. */
+    /** Defaults to CONTROL_PLANE_NATS_USER, then to `worker`. */
     user?: string;
-    /** The content of CONTROL_PLANE_NATS_PASSWORD_FILE where it is left out. */
+    /** Defaults to the contents of CONTROL_PLANE_NATS_PASSWORD_FILE. */
     password?: string;
-    /** Who reports the end of accepted calls. */
+    /** The client that reports the outcome of accepted calls. */
     plane?: Pick<ControlPlane, 'ask'>;
     callsMax?: number;
     log?: (line: string) => void;
@@ -85,7 +85,7 @@ export interface Validate {
         message?: string;
     }[] | null;
 }
-/** `connect` of `@nats-io/transport-node`. */
+/** The `connect` function from `@nats-io/transport-node`. */
 export type Connect = (options: {
     servers: string[];
     user: string;
@@ -102,7 +102,7 @@ export type Connect = (options: {
     pingInterval: number;
     maxPingOut: number;
 }) => Promise<Connection>;
-/** What a worker needs of a connection. */
+/** The connection methods that a worker uses. */
 export interface Connection {
     subscribe(subject: string, options: {
         queue: string;
@@ -127,19 +127,19 @@ export interface Message {
     string(): string;
     respond(answer: string): boolean;
 }
-/** Calls functions for the executor, and each of them once for one idempotency key. */
+/** Runs handlers for the executor's calls, once per idempotency key. */
 export declare class Worker {
     #private;
     constructor(options?: WorkerOptions);
     /**
-     * Has a function called for an action such as `support.refunds/refund`, or for a whole entry point such as
+     * Registers a handler for an action, such as `support.refunds/refund`, or for a whole entry point, such as
      * `nats:support-refunds`.
      */
     action<Inputs = Record<string, unknown>>(name: string, run: (call: Call<Inputs>) => Output | Promise<Output>, options?: ActionOptions): this;
-    /** Serves until SIGTERM or Ctrl-C, and then ends the calls that have come. */
+    /** Serves until SIGTERM or Ctrl-C, then finishes the calls already received. */
     run(connect: Connect): Promise<void>;
-    /** Serves until `stop` is aborted, and then ends the calls that have come. */
+    /** Serves until `stop` is aborted, then finishes the calls already received. */
     serve(connect: Connect, stop: AbortSignal): Promise<void>;
-    /** Tells the end of an accepted call: its output, or why its effect has not happened. */
+    /** Reports the outcome of an accepted call: its output, or the reason its effect did not occur. */
     report(key: string, outcome: object | Failure): Promise<void>;
 }

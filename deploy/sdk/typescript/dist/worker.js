@@ -1,19 +1,19 @@
-/** A worker: functions that are called for the actions of a skill, over NATS. */
+/** A worker that serves a skill's actions over NATS by calling handler functions. */
 import { readFileSync } from 'node:fs';
 import { ControlPlane } from './client.js';
 import { ControlPlaneError } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
 import { Memory } from './memory.js';
 export { ControlPlaneError } from './errors.js';
-/** A broker that is silent for three of these is left: its host may be gone, and nobody would say so. */
+/** The worker disconnects after three intervals of silence, because the broker's host can fail without notice. */
 const PING_INTERVAL_MS = 3_000;
-/** Only the executor calls. The broker also delivers stored messages to any subject, if a consumer asks for it. */
+/** Only the executor may call a worker. A consumer can also make the broker deliver stored messages to any subject. */
 const CALLER_INBOX = '_INBOX_executor.';
-/** The calls that wait for their turn. More are dropped, and come again with the same key. */
+/** The maximum number of queued calls. Additional calls are dropped, and are retried with the same key. */
 const WAITING_MAX = 4_096;
-/** The longest time that a worker waits for the broker when it stops. */
+/** How long a worker waits for the broker during shutdown. */
 const CONFIRMED_WITHIN_MS = 2_000;
-/** Thrown by a function to say that the effect has not happened. */
+/** Thrown by a handler to report that the effect did not occur. */
 export class Failure extends Error {
     code;
     name = 'Failure';
@@ -24,24 +24,24 @@ export class Failure extends Error {
         this.retryable = retryable;
     }
 }
-/** The answer that a call is done later. `Call.accept` makes it. */
+/** A response indicating that the call will complete asynchronously. Create it with `Call.accept`. */
 export class Accepted {
     withinMs;
     constructor(withinMs) {
         this.withinMs = withinMs;
     }
 }
-/** Calls functions for the executor, and each of them once for one idempotency key. */
+/** Runs handlers for the executor's calls, once per idempotency key. */
 export class Worker {
     #options;
     #memory;
     #manifests;
     #log;
-    /** By entry point, and then by skill and action, or by "" for all that have no function of their own. */
+    /** Keyed by entry point, then by skill and action. The key "" holds the fallback for actions without a handler. */
     #actions = new Map();
     #atWork = new Set();
     #waiting = [];
-    /** How often the connection was lost. An answer is let through only on the connection of its call. */
+    /** The number of disconnects. The broker allows a response only on the connection that received the call. */
     #connection = 0;
     constructor(options = {}) {
         this.#options = options;
@@ -50,7 +50,7 @@ export class Worker {
         this.#log = options.log ?? console.error;
     }
     /**
-     * Has a function called for an action such as `support.refunds/refund`, or for a whole entry point such as
+     * Registers a handler for an action, such as `support.refunds/refund`, or for a whole entry point, such as
      * `nats:support-refunds`.
      */
     action(name, run, options = {}) {
@@ -63,11 +63,11 @@ export class Worker {
         const described = manifest?.metadata?.actions?.[action];
         if (manifest && !described) {
             const there = Object.keys(manifest.metadata?.actions ?? {}).join(', ');
-            throw new ControlPlaneError('UNKNOWN_ACTION', `\`${skill}\` has no action \`${action}\`: it has ${there}`);
+            throw new ControlPlaneError('UNKNOWN_ACTION', `\`${skill}\` has no action \`${action}\` (available: ${there})`);
         }
         const { ajv } = this.#options;
         if (options.input && !ajv) {
-            throw new ControlPlaneError('NOT_CONFIGURED', 'give `ajv` to the worker, so that it can check inputs');
+            throw new ControlPlaneError('NOT_CONFIGURED', 'pass `ajv` to the worker to validate inputs');
         }
         const schema = options.input ?? described?.input;
         const known = manifest?.skill.entryPoint ?? skill.replaceAll('.', '-');
@@ -81,18 +81,18 @@ export class Worker {
         });
         return this;
     }
-    /** Serves until SIGTERM or Ctrl-C, and then ends the calls that have come. */
+    /** Serves until SIGTERM or Ctrl-C, then finishes the calls already received. */
     async run(connect) {
         const stop = new AbortController();
-        // The second signal ends the process at once.
+        // A second signal terminates the process immediately.
         for (const signal of ['SIGTERM', 'SIGINT'])
             process.once(signal, () => stop.abort());
         await this.serve(connect, stop.signal);
     }
-    /** Serves until `stop` is aborted, and then ends the calls that have come. */
+    /** Serves until `stop` is aborted, then finishes the calls already received. */
     async serve(connect, stop) {
         if (this.#actions.size === 0) {
-            throw new ControlPlaneError('NO_ACTIONS', 'the worker has no function: give it one with `worker.action(…)`');
+            throw new ControlPlaneError('NO_ACTIONS', 'the worker has no handlers: add one with `worker.action(…)`');
         }
         const stopping = new Promise((resolve) => {
             if (stop.aborted)
@@ -104,19 +104,19 @@ export class Worker {
         const connecting = connect(this.#address());
         const connection = await Promise.race([connecting, stopping]);
         if (!connection) {
-            // The connection that is still being made is closed as soon as it is there.
+            // Close the pending connection as soon as it is established.
             connecting.then((late) => late.close()).catch(() => { });
             return;
         }
         void this.#watch(connection);
         const subscriptions = Array.from(this.#actions.keys(), (name) => {
             const subject = `cp.skill.${workspace}.${name}`;
-            // Workers of one queue group share the calls.
+            // Calls are distributed among the workers in a queue group.
             return connection.subscribe(subject, {
                 queue: 'worker',
                 callback: (error, message) => {
                     if (error)
-                        this.#log(`no calls come on ${subject}: ${error.message}`);
+                        this.#log(`cannot receive calls on ${subject}: ${error.message}`);
                     else
                         this.#take(subject, message);
                 },
@@ -128,9 +128,9 @@ export class Worker {
         const ended = await Promise.race([closed, stopping]);
         if (ended) {
             const reason = ended.error ? `: ${ended.error.message}` : '';
-            throw new ControlPlaneError('CONNECTION_CLOSED', `the connection is closed for good${reason}`);
+            throw new ControlPlaneError('CONNECTION_CLOSED', `the connection was closed permanently${reason}`);
         }
-        // Ends each subscription once all that the broker has sent for it has come.
+        // Close each subscription after receiving everything that the broker has sent to it.
         await this.#confirmed(Promise.all(subscriptions.map((subscription) => subscription.drain())));
         while (this.#atWork.size > 0)
             await Promise.race(this.#atWork);
@@ -138,11 +138,11 @@ export class Worker {
         await connection.close();
         this.#log('stopped');
     }
-    /** Tells the end of an accepted call: its output, or why its effect has not happened. */
+    /** Reports the outcome of an accepted call: its output, or the reason its effect did not occur. */
     async report(key, outcome) {
         const ticket = this.#memory.ticket(key);
         if (!ticket)
-            throw new ControlPlaneError('UNKNOWN_CALL', `this memory has no call with the key ${key}`);
+            throw new ControlPlaneError('UNKNOWN_CALL', `no recorded call has the key ${key}`);
         const plane = this.#options.plane ?? new ControlPlane();
         if (outcome instanceof Failure) {
             this.#memory.end(key, 'failed');
@@ -154,11 +154,11 @@ export class Worker {
             await plane.ask('execution.step.report', { ...ticket, outcome: 'completed', output: outcome });
         }
     }
-    /** Waits for the broker, which may be gone. */
+    /** Waits for the broker with a timeout, because it may be down. */
     async #confirmed(answered) {
-        const silent = sleep(CONFIRMED_WITHIN_MS).then(() => Promise.reject(new Error('the broker does not answer')));
+        const silent = sleep(CONFIRMED_WITHIN_MS).then(() => Promise.reject(new Error('the broker did not respond')));
         await Promise.race([answered, silent]).catch((error) => {
-            this.#log(`calls that were on the way may have no answer: ${error.message}`);
+            this.#log(`in-flight calls may not get a response: ${error.message}`);
         });
     }
     #address() {
@@ -186,10 +186,10 @@ export class Worker {
         for await (const { type, error } of connection.status()) {
             if (type === 'disconnect') {
                 this.#connection += 1;
-                this.#log('the connection to the broker is lost');
+                this.#log('lost the connection to the broker');
             }
             else if (type === 'reconnect') {
-                this.#log('connected again');
+                this.#log('reconnected');
             }
             else if (type === 'error') {
                 this.#log(`connection: ${error?.message}`);
@@ -198,14 +198,14 @@ export class Worker {
     }
     #take(subject, message) {
         if (message.subject !== subject || !message.reply?.startsWith(CALLER_INBOX)) {
-            this.#log(`refused on ${subject}: not a call of the executor`);
+            this.#log(`rejected a message on ${subject}: not a call from the executor`);
             return;
         }
         const connection = this.#connection;
         if (this.#waiting.length < WAITING_MAX)
             this.#waiting.push(() => this.#answer(message, connection));
         else
-            this.#log(`dropped a call on ${subject}: ${WAITING_MAX} others wait`);
+            this.#log(`dropped a call on ${subject}: ${WAITING_MAX} calls are already queued`);
         this.#next();
     }
     #next() {
@@ -214,7 +214,7 @@ export class Worker {
             if (!begin)
                 return;
             const work = begin()
-                .catch((error) => this.#log(`a call was not answered: ${error}`))
+                .catch((error) => this.#log(`failed to respond to a call: ${error}`))
                 .finally(() => {
                 this.#atWork.delete(work);
                 this.#next();
@@ -233,11 +233,11 @@ export class Worker {
             const { code, message, retryable } = error;
             answer = JSON.stringify({ error: { code, message, retryable } });
         }
-        // After a lost connection the call comes again, and is answered from memory.
+        // After a disconnect, the call is sent again and answered from the stored outcome.
         if (answer !== undefined && connection === this.#connection)
             message.respond(answer);
     }
-    /** The answer to a call, or nothing where any answer might be false. */
+    /** Returns the response to a call, or undefined if any response could be wrong. */
     async #once(message) {
         const body = read(message, this.#options.workspace ?? 'demo');
         const { idempotencyKey: key, executionId, runId, stepId, skill, inputs } = body;
@@ -245,10 +245,10 @@ export class Worker {
         const actions = this.#actions.get(message.subject.split('.').at(-1) ?? '');
         const action = actions?.get(name) ?? actions?.get('');
         if (!action)
-            throw new Failure('UNKNOWN_ACTION', `this worker has no function for \`${name}\``);
+            throw new Failure('UNKNOWN_ACTION', `this worker has no handler for \`${name}\``);
         check(action, inputs);
         const ticket = { executionId, stepId, token: message.headers?.get('Cp-Token') ?? '' };
-        // Nobody waits after the deadline, so a call must not begin then.
+        // The caller stops waiting at the deadline, so a call must not start after it.
         const isInTime = Date.parse(body.deadline) > Date.now();
         const next = this.#memory.begin(key, runId, ticket, { repeat: action.mayRepeat, act: isInTime });
         if (next.do === 'answer')
@@ -256,9 +256,9 @@ export class Worker {
         const label = `${name} key=${key.slice(0, 12)}`;
         if (next.do === 'nothing') {
             const reason = isInTime
-                ? 'an earlier call broke off and may have had its effect, so a person has to decide'
-                : 'nobody waits for it any more, or the clock of this machine is ahead';
-            this.#log(`${label} is not begun: ${reason}`);
+                ? 'an earlier call was interrupted and may have taken effect, so an operator must decide'
+                : 'the deadline has passed, or the clock on this machine is ahead';
+            this.#log(`${label} not started: ${reason}`);
             return undefined;
         }
         const call = {
@@ -285,10 +285,10 @@ export class Worker {
                 this.#log(`${label} attempt=${call.attempt}: ${error.code}: ${error.message}`);
                 throw error;
             }
-            // Nothing is answered: whether there was an effect is not known.
+            // Send no response, because the outcome is unknown.
             this.#memory.end(key, 'unknown');
             const trace = error instanceof Error ? error.stack : error;
-            this.#log(`${label} broke off; throw \`Failure\` where nothing was done\n${trace}`);
+            this.#log(`${label} was interrupted; throw \`Failure\` if the effect did not occur\n${trace}`);
             return undefined;
         }
         this.#log(`${label} attempt=${call.attempt}: done`);
@@ -307,16 +307,16 @@ function read(message, workspace) {
     const texts = [idempotencyKey, skill, action, executionId, stepId, runId, deadline, body.workspace];
     const isCall = texts.every((text) => typeof text === 'string') && typeof inputs === 'object' && inputs !== null;
     if (!isCall || (message.headers?.get('Idempotency-Key') || idempotencyKey) !== idempotencyKey) {
-        throw new Failure('INVALID_REQUEST', 'not a skill call: a member has the wrong type, or the keys differ');
+        throw new Failure('INVALID_REQUEST', 'not a skill call: a field has the wrong type, or the keys differ');
     }
     if (body.workspace !== workspace) {
         throw new Failure('INVALID_REQUEST', `this worker serves the workspace ${workspace}`);
     }
     return body;
 }
-/** Refuses inputs that do not fit the schema. The reasons leave out the inputs, which may be confidential. */
+/** Rejects inputs that do not match the schema. The messages omit the inputs, which may be confidential. */
 function check({ validate }, inputs) {
-    // A validator does not know `bigint`. The control plane has already checked the exact values.
+    // Validators do not support `bigint`. The control plane has already validated the exact values.
     if (!validate || validate(JSON.parse(stringifyExact(inputs))) === true)
         return;
     const faults = (validate.errors ?? []).map((fault) => `\`${fault.instancePath || '/'}\` ${fault.message}`);

@@ -3,37 +3,37 @@ import { parseExact, stringifyExact } from './json.js';
 import type { ApprovalSummary, ExecutionRecord, Mode, Operations, Problem, Status } from './operations.js';
 import { argumentsOf, asData, hexadecimal, type Tool, toolsOf, usesOf } from './tools.js';
 
-/** The longest time for one answer. Some operations wait up to 10 s for what another service decides. */
+/** The response timeout. Some operations wait up to 10 s for another service's decision. */
 const ANSWERED_WITHIN_MS = 30_000;
-/** A feed says something every 15 s, so a longer silence means that the connection is gone. */
+/** A feed sends data every 15 s, so a longer silence means that the connection is lost. */
 const FEED_SILENCE_MS = 45_000;
-/** Refusals that pass by themselves. */
+/** HTTP statuses of transient errors. */
 const PASSING = new Set([429, 502, 503, 504]);
 const ENDED = new Set<Status>(['completed', 'failed', 'rejected', 'corrupt']);
 
 export interface Settings {
-  /** CONTROL_PLANE_URL where it is left out. */
+  /** Defaults to CONTROL_PLANE_URL. */
   url?: string;
-  /** CONTROL_PLANE_TOKEN where it is left out. A function is called for each request. */
+  /** Defaults to CONTROL_PLANE_TOKEN. If this is a function, it is called for each request. */
   token?: string | (() => string | Promise<string>);
-  /** The workspace of the token where it is left out. */
+  /** Defaults to the token's workspace. */
   workspace?: string;
-  /** The time for which a request is repeated while nobody answers it: 60 s where it is left out. */
+  /** How long a request is retried while the API is unavailable. Defaults to 60 s. */
   patienceMs?: number;
 }
 
 export interface Intent {
   draft?: object;
-  /** The name of a playbook of an installed skill. */
+  /** The name of a playbook in an installed skill. */
   playbook?: string;
   params?: object;
   mode?: Mode;
-  /** The same key is the same execution. One is drawn where it is left out. */
+  /** Reusing a key returns the same execution. Defaults to a random key. */
   idempotencyKey?: string;
 }
 
 export interface Waiting {
-  /** The time after which `StillRunning` is thrown. */
+  /** How long to wait before throwing `StillRunning`. */
   timeoutMs?: number;
   signal?: AbortSignal;
 }
@@ -41,11 +41,11 @@ export interface Waiting {
 /** A completed execution. */
 export interface Outcome {
   execution: ExecutionRecord;
-  /** By the ids of the steps. Empty if the caller may not see the payloads of others. */
+  /** Outputs by step ID. Empty if the caller is not allowed to read other principals' payloads. */
   outputs: Record<string, unknown>;
 }
 
-/** The right to report what became of a call. Keep it as secret as a password. */
+/** The credential for reporting the outcome of a call. Protect it like a password. */
 export interface Ticket {
   executionId: string;
   stepId: string;
@@ -77,22 +77,22 @@ export class ControlPlane {
     this.#workspace = workspace;
     this.#patienceMs = patienceMs;
     if (!/^https?:\/\//.test(this.#url)) {
-      throw new ControlPlaneError('NOT_CONFIGURED', `\`${this.#url}\` is no URL with http:// or https://`);
+      throw new ControlPlaneError('NOT_CONFIGURED', `invalid URL \`${this.#url}\`: use http:// or https://`);
     }
   }
 
-  /** Submits an intent, and returns the id of its execution. */
+  /** Submits an intent and returns its execution ID. */
   async submit(text: string, intent: Intent = {}): Promise<string> {
     const { draft, playbook, params = {}, mode, idempotencyKey } = intent;
     const workspaceId = this.#workspace ?? (await this.#whoAmI()).workspace;
     const metadata = playbook === undefined ? undefined : { playbook, params };
-    // The request is repeated under the same key, so that it stays one execution if an answer is lost.
+    // Retries use the same key, so a lost response does not create a second execution.
     const key = idempotencyKey ?? hexadecimal(crypto.getRandomValues(new Uint8Array(16)));
     const input = { workspaceId, text, draft, metadata, mode } as Input<'intent.submit'>;
     return (await this.ask('intent.submit', input, { idempotencyKey: key })).executionId;
   }
 
-  /** Follows an execution to its end. Throws `ExecutionFailed` if it is not completed. */
+  /** Waits for an execution to finish. Throws `ExecutionFailed` if it does not complete successfully. */
   async wait(executionId: string, { timeoutMs, signal }: Waiting = {}): Promise<Outcome> {
     const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs);
     const stop = either(signal, timeout);
@@ -113,12 +113,12 @@ export class ControlPlane {
     }
   }
 
-  /** The installed actions, as a language model is told of them. */
+  /** Returns the installed actions as tool definitions for a language model. */
   async tools(filter: { text?: string; skill?: string } = {}): Promise<Tool[]> {
     return toolsOf(await this.#all('action.list', { text: filter.text, skillKey: filter.skill }));
   }
 
-  /** Has the control plane do what a model's tool call asks for, and returns the output. */
+  /** Runs a model's tool call through the control plane and returns the output. */
   async call(
     tool: string | Tool,
     given: object | string,
@@ -132,12 +132,12 @@ export class ControlPlane {
     return (await this.wait(execution, waiting)).outputs.call;
   }
 
-  /** The steps that wait for the caller's vote, or for anyone's. */
+  /** Lists the approvals pending the caller's vote, or all pending approvals if `everyones` is true. */
   approvals({ everyones = false } = {}): Promise<ApprovalSummary[]> {
     return this.#all('approval.list', { all: everyones });
   }
 
-  /** Votes for exactly what the approval shows: this plan, and these inputs. */
+  /** Approves exactly the plan and inputs that the approval shows. */
   async approve(approval: ApprovalSummary, note?: string): Promise<void> {
     await this.ask('execution.approve', { ...seen(approval), approvedBy: (await this.#whoAmI()).id, note });
   }
@@ -146,7 +146,7 @@ export class ControlPlane {
     await this.ask('execution.reject', { ...seen(approval), rejectedBy: (await this.#whoAmI()).id, reason });
   }
 
-  /** Asks for any operation of the API. */
+  /** Calls any API operation. */
   async ask<Name extends keyof Operations>(
     operation: Name,
     ...[input, options = {}]: Asked<Input<Name>>
@@ -154,7 +154,7 @@ export class ControlPlane {
     const headers: Record<string, string> = { 'Content-Type': 'application/json' };
     if (options.idempotencyKey !== undefined) headers['Idempotency-Key'] = options.idempotencyKey;
     const request = { method: 'POST', headers, body: stringifyExact(input ?? {}) };
-    // Schemas are passed on to model libraries, which cannot serialise a `bigint`.
+    // Schemas are passed on to model libraries, which cannot serialize a `bigint`.
     const parse = /^(action|skill)\./.test(operation) ? JSON.parse : parseExact;
     return this.#answer(`/v1/${operation}`, request, options.signal, parse);
   }
@@ -198,7 +198,7 @@ export class ControlPlane {
     return items as Output<Name>['items'];
   }
 
-  /** Reads the feed of an execution to its end, and returns its last position. */
+  /** Reads an execution's feed to the end and returns the last position. */
   async #follow(
     executionId: string,
     begin: string | undefined,
@@ -221,7 +221,7 @@ export class ControlPlane {
           silence.restart();
         }
       } catch (error) {
-        // A feed that broke off goes on, on another connection.
+        // An interrupted feed resumes on a new connection.
         if (stop?.aborted || error instanceof ControlPlaneError) throw error;
       } finally {
         silence.end();
@@ -238,7 +238,7 @@ export class ControlPlane {
       try {
         return parse(text) as T;
       } catch {
-        throw new Refused('NOT_JSON', 'what answers is not the API: check the URL', [], response.status);
+        throw new Refused('NOT_JSON', 'the response is not from the API: check the URL', [], response.status);
       }
     }, stop);
   }
@@ -255,10 +255,10 @@ export class ControlPlane {
 
   #lost(error: unknown): never {
     const cause = error instanceof Error ? (error.cause ?? error) : error;
-    throw new Unreachable(`${this.#url} does not answer (${cause}): check that it runs, and the URL`);
+    throw new Unreachable(`cannot reach ${this.#url} (${cause}): check the URL and that the API is up`);
   }
 
-  /** Repeats a request until it is answered. The control plane takes a repeated command once. */
+  /** Retries a request until it gets a response. The control plane deduplicates repeated commands. */
   async #repeat<T>(send: () => Promise<T>, stop?: AbortSignal): Promise<T> {
     const until = Date.now() + this.#patienceMs;
     for (let longest = 100; ; longest = Math.min(2 * longest, 5_000)) {
@@ -267,7 +267,7 @@ export class ControlPlane {
       } catch (error) {
         stop?.throwIfAborted();
         const isPassing = error instanceof Unreachable || PASSING.has((error as Refused).status ?? 0);
-        // Many clients that lose the same connection come back one after the other.
+        // Jitter keeps clients that were disconnected together from reconnecting at the same time.
         const after = Math.max(longest * (0.5 + Math.random() / 2), retryAfterMs.get(error as object) ?? 0);
         if (!isPassing || Date.now() + after > until) throw error;
         await pause(after, stop);
@@ -287,7 +287,7 @@ class Feed {
   }
 
   take(part: Uint8Array): void {
-    // Only the new text is searched, because a line may have megabytes.
+    // Search only the new text, because a line can be megabytes long.
     const lines = this.#decoder.decode(part, { stream: true }).split('\n');
     lines[0] = this.#rest + lines[0];
     this.#rest = lines.pop() ?? '';
@@ -298,7 +298,7 @@ class Feed {
   }
 }
 
-/** Aborts a connection on which nothing is heard any more. */
+/** Aborts a connection that has stopped receiving data. */
 class Silence {
   #controller = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -319,7 +319,7 @@ class Silence {
   }
 }
 
-/** The pause that a refusal asks for. */
+/** The delay requested by the `Retry-After` header of each rejection. */
 const retryAfterMs = new WeakMap<object, number>();
 
 async function refusal(response: Response): Promise<Refused> {
@@ -329,7 +329,7 @@ async function refusal(response: Response): Promise<Refused> {
     const { code, detail, findings }: Problem = JSON.parse(text);
     refused = new Refused(code, detail, findings, response.status);
   } catch {
-    const said = text.slice(0, 200).trim() || 'no reason is given';
+    const said = text.slice(0, 200).trim() || 'no reason given';
     refused = new Refused(`HTTP_${response.status}`, said, [], response.status);
   }
   retryAfterMs.set(refused, 1000 * (Number(response.headers.get('retry-after')) || 0));
@@ -365,5 +365,5 @@ function setting(name: string, argument: string): string {
   // Browsers have no environment.
   const value = (globalThis as { process?: { env: Record<string, string | undefined> } }).process?.env[name];
   if (value) return value;
-  throw new ControlPlaneError('NOT_CONFIGURED', `give \`${argument}\`, or set ${name}`);
+  throw new ControlPlaneError('NOT_CONFIGURED', `pass \`${argument}\` or set ${name}`);
 }

@@ -1,30 +1,30 @@
 import type { ExecutionRecord, Finding } from './operations.js';
 
-/** The class of all errors of this package. Each has a stable code, and a text that says what to do next. */
+/** The base class of all errors in this package. Each has a stable code and an actionable message. */
 export class ControlPlaneError extends Error {
   override name = 'ControlPlaneError';
 
   constructor(
     readonly code: string,
     message: string,
-    /** Every fault of what was sent, each with its place. */
+    /** Every problem found in the request, each with its path. */
     readonly findings: Finding[] = [],
-    /** The HTTP status, where the API has refused a request. */
+    /** The HTTP status, if the API rejected the request. */
     readonly status?: number,
   ) {
     const lines = findings.map((each) => `\n  ${each.path || '/'}: ${each.message} (${each.code})`);
-    // One fault is often the whole message.
+    // A single finding is often already part of the message.
     const isSaid = findings.length === 1 && message.includes(findings[0]?.message ?? '');
     super(`${code}: ${message}${isSaid ? '' : lines.join('')}`);
   }
 }
 
-/** The API has answered that it does not do what was asked. */
+/** The API rejected the request. */
 export class Refused extends ControlPlaneError {
   override name = 'Refused';
 }
 
-/** The control plane did not answer for as long as the client is patient. */
+/** The control plane did not respond within the client's retry period (`patienceMs`). */
 export class Unreachable extends ControlPlaneError {
   override name = 'Unreachable';
 
@@ -33,34 +33,34 @@ export class Unreachable extends ControlPlaneError {
   }
 }
 
-/** The time to wait is over, and the execution goes on. It can be waited for again. */
+/** The wait timed out while the execution was still running. You can wait for it again. */
 export class StillRunning extends ControlPlaneError {
   override name = 'StillRunning';
 
   constructor(
     readonly executionId: string,
-    /** Such as `approval`, where it waits for people. */
+    /** What the execution is waiting for, such as `approval` when it needs votes. */
     readonly waitsFor: string[],
   ) {
-    const reason = waitsFor.length > 0 ? `, and waits for: ${waitsFor.join(', ')}` : '';
-    super('STILL_RUNNING', `execution ${executionId} has not ended${reason}`);
+    const reason = waitsFor.length > 0 ? ` and is waiting for: ${waitsFor.join(', ')}` : '';
+    super('STILL_RUNNING', `execution ${executionId} has not finished${reason}`);
   }
 }
 
-/** The execution has ended without success, or its plan was refused. */
+/** The execution finished unsuccessfully, or its plan was rejected. */
 export class ExecutionFailed extends ControlPlaneError {
   override name = 'ExecutionFailed';
-  /** The steps whose effect may have happened, with nobody knowing. */
+  /** The steps with an unknown outcome: their effect may have occurred. */
   readonly mayHaveBeenDone: string[];
 
   constructor(
     readonly execution: ExecutionRecord,
-    /** Of the steps that were done before. */
+    /** The outputs of the steps that completed before the failure. */
     readonly outputs: Record<string, unknown>,
   ) {
     const { executionId, failure, findings = [], mayHaveBeenDone = [], status } = execution;
     const message = failure?.message ?? `execution ${executionId} is ${status}`;
-    const said = findings.length > 1 ? `the plan has ${findings.length} faults` : message;
+    const said = findings.length > 1 ? `the plan has ${findings.length} errors` : message;
     super(failure?.code ?? status, said, findings);
     this.mayHaveBeenDone = mayHaveBeenDone;
   }

@@ -1,6 +1,6 @@
 /** A client for the Control Plane Runtime. `@control-plane/client/worker` serves the actions of a skill. */
 
-// An operation has an `Outcome` of its own, which stays within its answer.
+// `operations.js` also defines an `Outcome`, which is used only inside an operation's response.
 export type { Outcome } from './client.js';
 export * from './client.js';
 export * from './errors.js';

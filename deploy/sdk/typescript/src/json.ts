@@ -1,6 +1,6 @@
-/** JSON in which integers keep every digit. One that a `number` would round is a `bigint`. */
+/** JSON with exact integers. An integer that a `number` would round is represented as a `bigint`. */
 
-/** A string, or a number with everything that may follow its first digit. */
+/** Matches a string, or a number including every character that may follow its first digit. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 export function parseExact(text: string): unknown {

@@ -1,32 +1,32 @@
 import { closeSync, existsSync, fdatasyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 import type { Ticket } from './client.js';
 
-/** The number of calls that are remembered after their end, and the bytes of their answers. */
+/** The number of finished calls to retain, and the total size of their responses in bytes. */
 const ENDED_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 
-/** What is known of one idempotency key. */
+/** The record for one idempotency key. */
 interface Known {
   key: string;
-  /** `unknown` where the function broke off: its effect may have happened. */
+  /** `unknown` if the handler was interrupted: its effect may have occurred. */
   state: 'atWork' | 'accepted' | 'done' | 'failed' | 'unknown';
   run: string;
   ticket: Ticket;
-  /** Of a success, or of an accepted call. */
+  /** The response to a successful or accepted call. */
   answer?: string;
-  /** Until when an accepted call is to be reported, in milliseconds since 1970. */
+  /** The deadline for reporting an accepted call, in Unix milliseconds. */
   until?: number;
 }
 
-/** What to do about a call. */
+/** How to handle a call. */
 export type Next =
   | { do: 'act'; isInDoubt: boolean }
   | { do: 'answer'; answer: string }
   | { do: 'nothing'; isInDoubt: boolean };
 
 /**
- * What became of each call, by its idempotency key. With a file it outlives the process: each line is what was last
- * known of one key. One process at a time may use a file.
+ * Stores the outcome of each call by idempotency key. With a file, the records survive restarts: each line holds the
+ * latest state of one key. Only one process at a time may use a file.
  */
 export class Memory {
   readonly #known = new Map<string, Known>();
@@ -39,7 +39,7 @@ export class Memory {
     this.#path = path;
     if (path === undefined) return;
     const text = existsSync(path) ? readFileSync(path, 'utf8') : '';
-    // A process that was killed may have left a part of its last line.
+    // A killed process may have left an incomplete last line.
     for (const line of text.slice(0, text.lastIndexOf('\n') + 1).split('\n')) {
       if (line) this.#keep(JSON.parse(line));
     }
@@ -47,24 +47,24 @@ export class Memory {
     this.#rewrite(path);
   }
 
-  /** Says what to do about a call, and records that it is being worked on if that is to act. */
+  /** Decides how to handle a call, and marks it as in progress if the handler should run. */
   begin(key: string, run: string, ticket: Ticket, may: { repeat: boolean; act: boolean }): Next {
     const known = this.#known.get(key);
     if (known?.state === 'done') return { do: 'answer', answer: known.answer ?? '' };
     if (known?.state === 'atWork') return { do: 'answer', answer: JSON.stringify({ inProgress: true }) };
     if (known?.state === 'accepted' && (known.until ?? 0) > Date.now()) {
-      // The newest token counts for every outcome.
+      // The newest token is valid for every outcome.
       this.#write({ ...known, ticket });
       return { do: 'answer', answer: known.answer ?? '' };
     }
     const isInDoubt = known !== undefined && known.state !== 'failed';
-    // The control plane runs a doubtful step once more in a later run only if a person agreed.
+    // The control plane repeats a step with an unknown outcome in a later run only if a person agreed to it.
     if (!may.act || (isInDoubt && !may.repeat && run === known.run)) return { do: 'nothing', isInDoubt };
     this.#write({ key, state: 'atWork', run, ticket });
     return { do: 'act', isInDoubt };
   }
 
-  /** Records an accepted call. Returns the answer to it: its end may have been reported already. */
+  /** Records an accepted call. Returns its response, which is the result if that has already been reported. */
   accepted(key: string, answer: string, withinMs: number): string {
     const known = this.#known.get(key);
     if (known?.state === 'done') return known.answer ?? answer;
@@ -91,7 +91,7 @@ export class Memory {
       this.#rewrite(this.#path);
     } else {
       writeWhole(this.#file, `${JSON.stringify(known)}\n`);
-      // An effect that is remembered stays remembered after a power cut.
+      // A recorded effect must survive a power failure.
       fdatasyncSync(this.#file);
       this.#lines += 1;
     }
@@ -99,7 +99,7 @@ export class Memory {
 
   #keep(known: Known): void {
     this.#bytes += (known.answer?.length ?? 0) - (this.#known.get(known.key)?.answer?.length ?? 0);
-    // The last one that changed stands last.
+    // Move the most recently changed key to the end.
     this.#known.delete(known.key);
     this.#known.set(known.key, known);
   }
@@ -113,10 +113,10 @@ export class Memory {
     }
   }
 
-  /** Writes the file anew, without what is no longer known. */
+  /** Rewrites the file without the evicted records. */
   #rewrite(path: string): void {
     const lines = Array.from(this.#known.values(), (known) => `${JSON.stringify(known)}\n`);
-    // The file holds outputs and tokens.
+    // The file contains outputs and tokens.
     const next = openSync(`${path}.new`, 'w', 0o600);
     writeWhole(next, lines.join(''));
     fdatasyncSync(next);

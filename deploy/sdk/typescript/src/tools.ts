@@ -2,7 +2,7 @@ import { ControlPlaneError } from './errors.js';
 import { parseExact, stringifyExact } from './json.js';
 import type { ActionSummary } from './operations.js';
 
-/** An installed action, as language models are told of their tools. */
+/** An installed action, as a tool definition for a language model. */
 export interface Tool {
   name: string;
   description: string;
@@ -13,7 +13,7 @@ export interface Tool {
   action: ActionSummary;
 }
 
-/** The longest name that every model takes. */
+/** The maximum name length that all models accept. */
 const NAME_MAX = 64;
 
 export async function toolsOf(actions: ActionSummary[]): Promise<Tool[]> {
@@ -23,28 +23,31 @@ export async function toolsOf(actions: ActionSummary[]): Promise<Tool[]> {
       const { uses, description = uses, input } = action;
       const name = short[index] ?? '';
       const isTaken = short.indexOf(name) !== short.lastIndexOf(name);
-      // Some models refuse an object without `properties`.
+      // Some models reject an object schema without `properties`.
       const schema = { type: 'object', properties: {}, ...(input as object) };
       return { name: isTaken ? await longName(uses) : name, description, schema, uses, action };
     }),
   );
 }
 
-/** The action of a tool. `actions` are all that are installed. */
+/** Returns the action for a tool name. `actions` must list all installed actions. */
 export async function usesOf(name: string, actions: ActionSummary[]): Promise<string> {
   const found: string[] = [];
   for (const { uses } of actions) {
     if (name === (await shortName(uses)) || name === (await longName(uses))) found.push(uses);
   }
   if (found.length > 1) {
-    const message = `\`${name}\` may be any of ${found.join(', ')}: name the action itself`;
+    const message = `\`${name}\` matches ${found.join(', ')}: specify the action instead`;
     throw new ControlPlaneError('AMBIGUOUS_TOOL', message);
   }
   if (found[0] !== undefined) return found[0];
-  throw new ControlPlaneError('UNKNOWN_TOOL', `no installed action is the tool \`${name}\`: see \`tools()\``);
+  throw new ControlPlaneError(
+    'UNKNOWN_TOOL',
+    `no installed action matches the tool \`${name}\`: see \`tools()\``,
+  );
 }
 
-/** The arguments of a call, which some models give as text. */
+/** Returns the arguments of a call, which some models pass as a JSON string. */
 export function argumentsOf(uses: string, given: object | string): object {
   if (typeof given !== 'string') return given;
   try {
@@ -54,7 +57,7 @@ export function argumentsOf(uses: string, given: object | string): object {
   throw new ControlPlaneError('INVALID_JSON', `the arguments of \`${uses}\` are not a JSON object`);
 }
 
-/** The inputs of a step that pass these arguments unchanged. Arguments that refer to a secret stay plan syntax. */
+/** Returns step inputs that pass the arguments unchanged. Arguments that reference a secret remain plan syntax. */
 export function asData(given: object): object {
   const text = stringifyExact(given);
   return text.includes('"$') && !text.includes('{"$secret":') ? { $literal: given } : given;
@@ -67,7 +70,7 @@ async function shortName(uses: string): Promise<string> {
   return name.length <= NAME_MAX ? name : longName(uses);
 }
 
-/** A name that no other action has. */
+/** Returns a name that is unique among all actions. */
 async function longName(uses: string): Promise<string> {
   const digest = new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(uses)));
   return `${plain(uses).slice(0, NAME_MAX - 9)}_${hexadecimal(digest.subarray(0, 4))}`;

@@ -1,4 +1,4 @@
-/** A worker: functions that are called for the actions of a skill, over NATS. */
+/** A worker that serves a skill's actions over NATS by calling handler functions. */
 
 import { readFileSync } from 'node:fs';
 import { ControlPlane } from './client.js';
@@ -8,17 +8,17 @@ import { Memory } from './memory.js';
 
 export { ControlPlaneError } from './errors.js';
 
-/** A broker that is silent for three of these is left: its host may be gone, and nobody would say so. */
+/** The worker disconnects after three intervals of silence, because the broker's host can fail without notice. */
 const PING_INTERVAL_MS = 3_000;
-/** Only the executor calls. The broker also delivers stored messages to any subject, if a consumer asks for it. */
+/** Only the executor may call a worker. A consumer can also make the broker deliver stored messages to any subject. */
 const CALLER_INBOX = '_INBOX_executor.';
-/** The calls that wait for their turn. More are dropped, and come again with the same key. */
+/** The maximum number of queued calls. Additional calls are dropped, and are retried with the same key. */
 const WAITING_MAX = 4_096;
 
-/** The longest time that a worker waits for the broker when it stops. */
+/** How long a worker waits for the broker during shutdown. */
 const CONFIRMED_WITHIN_MS = 2_000;
 
-/** Thrown by a function to say that the effect has not happened. */
+/** Thrown by a handler to report that the effect did not occur. */
 export class Failure extends Error {
   override name = 'Failure';
   readonly retryable: boolean;
@@ -33,14 +33,14 @@ export class Failure extends Error {
   }
 }
 
-/** The answer that a call is done later. `Call.accept` makes it. */
+/** A response indicating that the call will complete asynchronously. Create it with `Call.accept`. */
 export class Accepted {
   constructor(readonly withinMs: number) {}
 }
 
 export interface Call<Inputs = Record<string, unknown>> {
   inputs: Inputs;
-  /** The same for every repetition of one effect. Hand it on to whoever has the effect. */
+  /** The idempotency key, identical for every retry of an effect. Pass it to the system that performs the effect. */
   key: string;
   skill: string;
   action: string;
@@ -48,50 +48,50 @@ export interface Call<Inputs = Record<string, unknown>> {
   stepId: string;
   runId: string;
   attempt: number;
-  /** True if an earlier call with this key broke off, and may have had its effect. */
+  /** True if an earlier call with this key was interrupted and may have taken effect. */
   mayHaveBeenDone: boolean;
   /** W3C trace context. */
   traceparent?: string;
-  /** Says that the work goes on after the answer. `Worker.report` tells its end. */
+  /** Indicates that the work continues after the response. Report the outcome with `Worker.report`. */
   accept(withinMs: number): Accepted;
 }
 
-// biome-ignore lint/suspicious/noConfusingVoidType: a function without an output is one without `return`.
+// biome-ignore lint/suspicious/noConfusingVoidType: a handler with no output has no `return` statement.
 export type Output = object | Accepted | void;
 
 export interface ActionOptions {
-  /** The key of the skill with `-` for each `.` where it is left out, and there is no manifest of it. */
+  /** For a skill without a manifest, defaults to the skill key with each `.` replaced by `-`. */
   entryPoint?: string;
   /** A JSON Schema of the inputs. */
   input?: object;
   /**
-   * The function may run again after it broke off, because it changes nothing or looks first whether its effect is
-   * there. By a manifest this is so for `read` and `write`.
+   * Allows the handler to run again after an interruption. Set it if the handler changes nothing or first checks
+   * whether its effect has already occurred. With a manifest, it defaults to true for `read` and `write` effects.
    */
   mayRepeat?: boolean;
 }
 
-/** The members of a skill's manifest that a worker reads. */
+/** The fields of a skill manifest that a worker reads. */
 export interface Manifest {
   skill: { key: string; entryPoint: string };
   metadata?: { actions?: Record<string, { input?: unknown; effect?: string }> } | null;
 }
 
 export interface WorkerOptions {
-  /** The file that keeps what became of the calls over restarts. One process at a time may use it. */
+  /** The file that preserves call outcomes across restarts. Only one process at a time may use it. */
   memory?: string;
-  /** The manifests of the skills. With them, entry points are known, and inputs are checked if there is `ajv`. */
+  /** The skills' manifests, used to look up entry points and, if `ajv` is set, to validate inputs. */
   manifests?: Manifest[];
-  /** Checks inputs: `new Ajv2020()` of the package `ajv`, or what has the same method. */
+  /** The input validator: `new Ajv2020()` from the `ajv` package, or any object with the same method. */
   ajv?: { compile(schema: object): Validate };
   workspace?: string;
-  /** The address of the broker, or several with commas: CONTROL_PLANE_NATS_URL where it is left out. */
+  /** The broker address, or a comma-separated list of addresses. Defaults to CONTROL_PLANE_NATS_URL. */
   url?: string;
-  /** CONTROL_PLANE_NATS_USER where it is left out, or `worker`. */
+  /** Defaults to CONTROL_PLANE_NATS_USER, then to `worker`. */
   user?: string;
-  /** The content of CONTROL_PLANE_NATS_PASSWORD_FILE where it is left out. */
+  /** Defaults to the contents of CONTROL_PLANE_NATS_PASSWORD_FILE. */
   password?: string;
-  /** Who reports the end of accepted calls. */
+  /** The client that reports the outcome of accepted calls. */
   plane?: Pick<ControlPlane, 'ask'>;
   callsMax?: number;
   log?: (line: string) => void;
@@ -102,7 +102,7 @@ export interface Validate {
   errors?: { instancePath: string; message?: string }[] | null;
 }
 
-/** `connect` of `@nats-io/transport-node`. */
+/** The `connect` function from `@nats-io/transport-node`. */
 export type Connect = (options: {
   servers: string[];
   user: string;
@@ -118,7 +118,7 @@ export type Connect = (options: {
   maxPingOut: number;
 }) => Promise<Connection>;
 
-/** What a worker needs of a connection. */
+/** The connection methods that a worker uses. */
 export interface Connection {
   subscribe(
     subject: string,
@@ -127,7 +127,7 @@ export interface Connection {
   status(): AsyncIterable<{ type: string; error?: Error }>;
   flush(): Promise<void>;
   close(): Promise<void>;
-  // biome-ignore lint/suspicious/noConfusingVoidType: so the library says it.
+  // biome-ignore lint/suspicious/noConfusingVoidType: this matches the library's signature.
   closed(): Promise<void | Error>;
 }
 
@@ -140,7 +140,7 @@ export interface Message {
 }
 
 interface Action {
-  // biome-ignore lint/suspicious/noExplicitAny: each function says which inputs it takes.
+  // biome-ignore lint/suspicious/noExplicitAny: each handler declares its own input type.
   run: (call: Call<any>) => Output | Promise<Output>;
   validate: Validate | undefined;
   mayRepeat: boolean;
@@ -160,17 +160,17 @@ interface Body {
   inputs: Record<string, unknown>;
 }
 
-/** Calls functions for the executor, and each of them once for one idempotency key. */
+/** Runs handlers for the executor's calls, once per idempotency key. */
 export class Worker {
   readonly #options: WorkerOptions;
   readonly #memory: Memory;
   readonly #manifests: Map<string, Manifest>;
   readonly #log: (line: string) => void;
-  /** By entry point, and then by skill and action, or by "" for all that have no function of their own. */
+  /** Keyed by entry point, then by skill and action. The key "" holds the fallback for actions without a handler. */
   readonly #actions = new Map<string, Map<string, Action>>();
   readonly #atWork = new Set<Promise<void>>();
   readonly #waiting: (() => Promise<void>)[] = [];
-  /** How often the connection was lost. An answer is let through only on the connection of its call. */
+  /** The number of disconnects. The broker allows a response only on the connection that received the call. */
   #connection = 0;
 
   constructor(options: WorkerOptions = {}) {
@@ -181,7 +181,7 @@ export class Worker {
   }
 
   /**
-   * Has a function called for an action such as `support.refunds/refund`, or for a whole entry point such as
+   * Registers a handler for an action, such as `support.refunds/refund`, or for a whole entry point, such as
    * `nats:support-refunds`.
    */
   action<Inputs = Record<string, unknown>>(
@@ -203,12 +203,12 @@ export class Worker {
       const there = Object.keys(manifest.metadata?.actions ?? {}).join(', ');
       throw new ControlPlaneError(
         'UNKNOWN_ACTION',
-        `\`${skill}\` has no action \`${action}\`: it has ${there}`,
+        `\`${skill}\` has no action \`${action}\` (available: ${there})`,
       );
     }
     const { ajv } = this.#options;
     if (options.input && !ajv) {
-      throw new ControlPlaneError('NOT_CONFIGURED', 'give `ajv` to the worker, so that it can check inputs');
+      throw new ControlPlaneError('NOT_CONFIGURED', 'pass `ajv` to the worker to validate inputs');
     }
     const schema = options.input ?? (described?.input as object | undefined);
     const known = manifest?.skill.entryPoint ?? skill.replaceAll('.', '-');
@@ -223,20 +223,20 @@ export class Worker {
     return this;
   }
 
-  /** Serves until SIGTERM or Ctrl-C, and then ends the calls that have come. */
+  /** Serves until SIGTERM or Ctrl-C, then finishes the calls already received. */
   async run(connect: Connect): Promise<void> {
     const stop = new AbortController();
-    // The second signal ends the process at once.
+    // A second signal terminates the process immediately.
     for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => stop.abort());
     await this.serve(connect, stop.signal);
   }
 
-  /** Serves until `stop` is aborted, and then ends the calls that have come. */
+  /** Serves until `stop` is aborted, then finishes the calls already received. */
   async serve(connect: Connect, stop: AbortSignal): Promise<void> {
     if (this.#actions.size === 0) {
       throw new ControlPlaneError(
         'NO_ACTIONS',
-        'the worker has no function: give it one with `worker.action(…)`',
+        'the worker has no handlers: add one with `worker.action(…)`',
       );
     }
     const stopping = new Promise<void>((resolve) => {
@@ -247,18 +247,18 @@ export class Worker {
     const connecting = connect(this.#address());
     const connection = await Promise.race([connecting, stopping]);
     if (!connection) {
-      // The connection that is still being made is closed as soon as it is there.
+      // Close the pending connection as soon as it is established.
       connecting.then((late) => late.close()).catch(() => {});
       return;
     }
     void this.#watch(connection);
     const subscriptions = Array.from(this.#actions.keys(), (name) => {
       const subject = `cp.skill.${workspace}.${name}`;
-      // Workers of one queue group share the calls.
+      // Calls are distributed among the workers in a queue group.
       return connection.subscribe(subject, {
         queue: 'worker',
         callback: (error, message) => {
-          if (error) this.#log(`no calls come on ${subject}: ${error.message}`);
+          if (error) this.#log(`cannot receive calls on ${subject}: ${error.message}`);
           else this.#take(subject, message);
         },
       });
@@ -269,9 +269,9 @@ export class Worker {
     const ended = await Promise.race([closed, stopping]);
     if (ended) {
       const reason = ended.error ? `: ${ended.error.message}` : '';
-      throw new ControlPlaneError('CONNECTION_CLOSED', `the connection is closed for good${reason}`);
+      throw new ControlPlaneError('CONNECTION_CLOSED', `the connection was closed permanently${reason}`);
     }
-    // Ends each subscription once all that the broker has sent for it has come.
+    // Close each subscription after receiving everything that the broker has sent to it.
     await this.#confirmed(Promise.all(subscriptions.map((subscription) => subscription.drain())));
     while (this.#atWork.size > 0) await Promise.race(this.#atWork);
     await this.#confirmed(connection.flush());
@@ -279,10 +279,10 @@ export class Worker {
     this.#log('stopped');
   }
 
-  /** Tells the end of an accepted call: its output, or why its effect has not happened. */
+  /** Reports the outcome of an accepted call: its output, or the reason its effect did not occur. */
   async report(key: string, outcome: object | Failure): Promise<void> {
     const ticket = this.#memory.ticket(key);
-    if (!ticket) throw new ControlPlaneError('UNKNOWN_CALL', `this memory has no call with the key ${key}`);
+    if (!ticket) throw new ControlPlaneError('UNKNOWN_CALL', `no recorded call has the key ${key}`);
     const plane = this.#options.plane ?? new ControlPlane();
     if (outcome instanceof Failure) {
       this.#memory.end(key, 'failed');
@@ -294,13 +294,13 @@ export class Worker {
     }
   }
 
-  /** Waits for the broker, which may be gone. */
+  /** Waits for the broker with a timeout, because it may be down. */
   async #confirmed(answered: Promise<unknown>): Promise<void> {
     const silent = sleep(CONFIRMED_WITHIN_MS).then(() =>
-      Promise.reject(new Error('the broker does not answer')),
+      Promise.reject(new Error('the broker did not respond')),
     );
     await Promise.race([answered, silent]).catch((error) => {
-      this.#log(`calls that were on the way may have no answer: ${error.message}`);
+      this.#log(`in-flight calls may not get a response: ${error.message}`);
     });
   }
 
@@ -330,9 +330,9 @@ export class Worker {
     for await (const { type, error } of connection.status()) {
       if (type === 'disconnect') {
         this.#connection += 1;
-        this.#log('the connection to the broker is lost');
+        this.#log('lost the connection to the broker');
       } else if (type === 'reconnect') {
-        this.#log('connected again');
+        this.#log('reconnected');
       } else if (type === 'error') {
         this.#log(`connection: ${error?.message}`);
       }
@@ -341,12 +341,12 @@ export class Worker {
 
   #take(subject: string, message: Message): void {
     if (message.subject !== subject || !message.reply?.startsWith(CALLER_INBOX)) {
-      this.#log(`refused on ${subject}: not a call of the executor`);
+      this.#log(`rejected a message on ${subject}: not a call from the executor`);
       return;
     }
     const connection = this.#connection;
     if (this.#waiting.length < WAITING_MAX) this.#waiting.push(() => this.#answer(message, connection));
-    else this.#log(`dropped a call on ${subject}: ${WAITING_MAX} others wait`);
+    else this.#log(`dropped a call on ${subject}: ${WAITING_MAX} calls are already queued`);
     this.#next();
   }
 
@@ -355,7 +355,7 @@ export class Worker {
       const begin = this.#waiting.shift();
       if (!begin) return;
       const work = begin()
-        .catch((error) => this.#log(`a call was not answered: ${error}`))
+        .catch((error) => this.#log(`failed to respond to a call: ${error}`))
         .finally(() => {
           this.#atWork.delete(work);
           this.#next();
@@ -373,30 +373,30 @@ export class Worker {
       const { code, message, retryable } = error;
       answer = JSON.stringify({ error: { code, message, retryable } });
     }
-    // After a lost connection the call comes again, and is answered from memory.
+    // After a disconnect, the call is sent again and answered from the stored outcome.
     if (answer !== undefined && connection === this.#connection) message.respond(answer);
   }
 
-  /** The answer to a call, or nothing where any answer might be false. */
+  /** Returns the response to a call, or undefined if any response could be wrong. */
   async #once(message: Message): Promise<string | undefined> {
     const body = read(message, this.#options.workspace ?? 'demo');
     const { idempotencyKey: key, executionId, runId, stepId, skill, inputs } = body;
     const name = `${skill}/${body.action}`;
     const actions = this.#actions.get(message.subject.split('.').at(-1) ?? '');
     const action = actions?.get(name) ?? actions?.get('');
-    if (!action) throw new Failure('UNKNOWN_ACTION', `this worker has no function for \`${name}\``);
+    if (!action) throw new Failure('UNKNOWN_ACTION', `this worker has no handler for \`${name}\``);
     check(action, inputs);
     const ticket = { executionId, stepId, token: message.headers?.get('Cp-Token') ?? '' };
-    // Nobody waits after the deadline, so a call must not begin then.
+    // The caller stops waiting at the deadline, so a call must not start after it.
     const isInTime = Date.parse(body.deadline) > Date.now();
     const next = this.#memory.begin(key, runId, ticket, { repeat: action.mayRepeat, act: isInTime });
     if (next.do === 'answer') return next.answer;
     const label = `${name} key=${key.slice(0, 12)}`;
     if (next.do === 'nothing') {
       const reason = isInTime
-        ? 'an earlier call broke off and may have had its effect, so a person has to decide'
-        : 'nobody waits for it any more, or the clock of this machine is ahead';
-      this.#log(`${label} is not begun: ${reason}`);
+        ? 'an earlier call was interrupted and may have taken effect, so an operator must decide'
+        : 'the deadline has passed, or the clock on this machine is ahead';
+      this.#log(`${label} not started: ${reason}`);
       return undefined;
     }
     const call: Call = {
@@ -421,10 +421,10 @@ export class Worker {
         this.#log(`${label} attempt=${call.attempt}: ${error.code}: ${error.message}`);
         throw error;
       }
-      // Nothing is answered: whether there was an effect is not known.
+      // Send no response, because the outcome is unknown.
       this.#memory.end(key, 'unknown');
       const trace = error instanceof Error ? error.stack : error;
-      this.#log(`${label} broke off; throw \`Failure\` where nothing was done\n${trace}`);
+      this.#log(`${label} was interrupted; throw \`Failure\` if the effect did not occur\n${trace}`);
       return undefined;
     }
     this.#log(`${label} attempt=${call.attempt}: done`);
@@ -444,7 +444,7 @@ function read(message: Message, workspace: string): Body {
   const isCall =
     texts.every((text) => typeof text === 'string') && typeof inputs === 'object' && inputs !== null;
   if (!isCall || (message.headers?.get('Idempotency-Key') || idempotencyKey) !== idempotencyKey) {
-    throw new Failure('INVALID_REQUEST', 'not a skill call: a member has the wrong type, or the keys differ');
+    throw new Failure('INVALID_REQUEST', 'not a skill call: a field has the wrong type, or the keys differ');
   }
   if (body.workspace !== workspace) {
     throw new Failure('INVALID_REQUEST', `this worker serves the workspace ${workspace}`);
@@ -452,9 +452,9 @@ function read(message: Message, workspace: string): Body {
   return body as Body;
 }
 
-/** Refuses inputs that do not fit the schema. The reasons leave out the inputs, which may be confidential. */
+/** Rejects inputs that do not match the schema. The messages omit the inputs, which may be confidential. */
 function check({ validate }: Action, inputs: object): void {
-  // A validator does not know `bigint`. The control plane has already checked the exact values.
+  // Validators do not support `bigint`. The control plane has already validated the exact values.
   if (!validate || validate(JSON.parse(stringifyExact(inputs))) === true) return;
   const faults = (validate.errors ?? []).map((fault) => `\`${fault.instancePath || '/'}\` ${fault.message}`);
   throw new Failure('INVALID_INPUTS', faults.join('; '));

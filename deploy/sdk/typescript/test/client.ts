@@ -1,4 +1,4 @@
-/** Asks for things as a user of the package would. Says what is not as it should be, and ends with 1 then. */
+/** Exercises the client as a user of the package would. Reports any failure and exits with code 1. */
 
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -21,7 +21,7 @@ async function submits() {
   assert.equal(items[0]?.executionId, execution);
 }
 
-/** Each first answer is lost, after its request was carried out. */
+/** Drops the first response on each path, after the request has been processed. */
 async function losesAnswers() {
   const lost = new Set<string>();
   const { fetch } = globalThis;

@@ -1,4 +1,4 @@
-/** Does what it is asked for in words, and writes each effect into a file. */
+/** A test worker whose inputs select its behavior. It records each effect in a file. */
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { Failure, Worker } from '@control-plane/client/worker';
@@ -13,7 +13,7 @@ const worker = new Worker({
   ajv: new Ajv2020(),
   log: (line) => {
     console.error(line);
-    // Ends the process between an effect and its answer, where the worker says that the effect is done.
+    // Kills the process between an effect and its response, when the worker logs that the effect is done.
     if (line.endsWith('done') && readFileSync(effects, 'utf8').endsWith('killed\n')) {
       process.kill(process.pid, 'SIGKILL');
     }

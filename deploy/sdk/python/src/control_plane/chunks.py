@@ -1,4 +1,4 @@
-"""Calls and replies that are too large for one message. `shared/skills/README.md` defines the protocol."""
+"""Chunked transfer of calls and replies too large for one message. `shared/skills/README.md` defines the protocol."""
 
 import contextlib
 import dataclasses
@@ -10,7 +10,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription
 
-# Only the executor calls. The broker also delivers stored messages to any subject, if a consumer asks for it.
+# Only the executor may call a worker. A consumer can also make the broker deliver stored messages to any subject.
 CALLER_INBOX = "_INBOX_executor."
 # The last token of the subject on which large calls are announced.
 OFFERS = ".chunks"
@@ -22,7 +22,7 @@ IDLE_S = 30
 
 
 def to_remember(reply: str) -> str:
-    """The reply for a repeated call. A large one is not stored, because it would displace other keys."""
+    """Returns the reply to store for repeated calls. A large reply is not stored, because it would evict other keys."""
     if len(reply) <= INLINE_BYTES_MAX:
         return reply
     message = "the call succeeded earlier, but its result was too large to keep"
@@ -31,7 +31,7 @@ def to_remember(reply: str) -> str:
 
 
 async def receive(client: Client, offer: Msg) -> Msg:
-    """Receives an announced call. Returns it as one message, whose reply goes to the last chunk."""
+    """Receives an announced call and returns it as one message, with the reply subject of the last chunk."""
     length = _number(offer, "Cp-Length")
     if length > CALL_BYTES_MAX:
         raise ValueError(f"the call has {length} bytes, and the limit is {CALL_BYTES_MAX}")
@@ -75,7 +75,7 @@ async def _transfer(client: Client, subject: str) -> AsyncIterator[tuple[str, Su
 async def _next(requests: Subscription) -> Msg:
     request = await requests.next_msg(IDLE_S)
     if request.subject != requests.subject or not request.reply.startswith(CALLER_INBOX):
-        raise ValueError("a chunk does not come from the executor")
+        raise ValueError("a chunk was not sent by the executor")
     return request
 
 

@@ -1,4 +1,4 @@
-"""The client, for programs that block and for programs that await."""
+"""The synchronous and asynchronous clients."""
 
 import asyncio
 import time
@@ -19,11 +19,11 @@ CONNECTED_WITHIN_S = 10.0
 
 
 class ControlPlane(Asks):
-    """A client that blocks. Threads may share it.
+    """A synchronous, thread-safe client.
 
-    `url` and `token` are taken from CONTROL_PLANE_URL and CONTROL_PLANE_TOKEN where they are left out. A token that
-    expires may be given as a function, which is called for each request. `patience` is the time in seconds for which a
-    request is repeated while nobody answers it.
+    `url` and `token` default to CONTROL_PLANE_URL and CONTROL_PLANE_TOKEN. For a token that expires, pass a function:
+    it is called for each request. `patience` is how long, in seconds, a request is retried while the API is
+    unavailable.
     """
 
     def __init__(
@@ -48,15 +48,15 @@ class ControlPlane(Asks):
         mode: Mode | None = None,
         idempotency_key: str | None = None,
     ) -> str:
-        """Submits an intent, and returns the id of its execution. The same key is the same execution."""
+        """Submits an intent and returns its execution ID. Reusing an idempotency key returns the same execution."""
         return self._run(self._flows.submit(text, draft, playbook, params, mode, idempotency_key))
 
     def wait(self, execution_id: str, *, timeout: float | None = None) -> Outcome:
-        """Follows an execution to its end. Raises `ExecutionFailed`, or `StillRunning` after `timeout` seconds."""
+        """Waits for an execution to finish. Raises `ExecutionFailed`, or `StillRunning` after `timeout` seconds."""
         return self._run(self._flows.wait(execution_id, timeout))
 
     def tools(self, text: str | None = None, *, skill: str | None = None) -> list[Tool]:
-        """The installed actions, as a language model is told of them."""
+        """Returns the installed actions as tool definitions for a language model."""
         return self._run(self._flows.tools(text, skill))
 
     def call(
@@ -68,11 +68,11 @@ class ControlPlane(Asks):
         timeout: float | None = None,
         idempotency_key: str | None = None,
     ) -> Any:
-        """Has the control plane do what a model's tool call asks for, and returns the output."""
+        """Runs a model's tool call through the control plane and returns the output."""
         return self._run(self._flows.call(tool, arguments, text, timeout, idempotency_key))
 
     def approvals(self, *, everyones: bool = False) -> list[ApprovalSummary]:
-        """The steps that wait for the caller's vote, or for anyone's."""
+        """Lists the approvals pending the caller's vote, or all pending approvals if `everyones` is true."""
         return self._run(self._flows.approvals(everyones))
 
     def approve(self, approval: ApprovalSummary, note: str | None = None) -> None:
@@ -82,7 +82,7 @@ class ControlPlane(Asks):
         self._run(self._flows.vote("reject", approval, reason))
 
     def report(self, ticket: Ticket, outcome: Mapping[str, Any]) -> None:
-        """Reports what became of an accepted call. `Worker.report` does this for its own calls."""
+        """Reports the outcome of an accepted call. `Worker.report` does this for the worker's own calls."""
         self._run(self._flows.report(ticket, outcome))
 
     def _ask(self, operation: str, input: Any, idempotency_key: str | None) -> Any:
@@ -123,14 +123,14 @@ class ControlPlane(Asks):
                         if not request.take(part):
                             break
                 except httpx.TransportError:
-                    pass  # A feed goes on, on another connection.
+                    pass  # The feed resumes on a new connection.
                 return Answer(response.status_code, response.headers)
         except httpx.TransportError as error:
             return _unreachable(self._flows.url, error)
 
 
 class AsyncControlPlane(AsksAsync):
-    """A client for asyncio, with the methods and the arguments of `ControlPlane`."""
+    """An asyncio client with the same methods and arguments as `ControlPlane`."""
 
     def __init__(
         self,
@@ -223,7 +223,7 @@ class AsyncControlPlane(AsksAsync):
                         if not request.take(part):
                             break
                 except httpx.TransportError:
-                    pass  # A feed goes on, on another connection.
+                    pass  # The feed resumes on a new connection.
                 return Answer(response.status_code, response.headers)
         except httpx.TransportError as error:
             return _unreachable(self._flows.url, error)
@@ -240,4 +240,4 @@ def _arguments(url: str, request: Request) -> dict[str, Any]:
 
 
 def _unreachable(url: str, error: Exception) -> Unreachable:
-    return Unreachable(f"{url} does not answer ({type(error).__name__}: {error}): check that it runs, and the URL")
+    return Unreachable(f"cannot reach {url} ({type(error).__name__}: {error}): check the URL and that the API is up")

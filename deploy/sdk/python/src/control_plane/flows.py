@@ -1,7 +1,7 @@
-"""Everything that the two clients do, apart from sending: each flow yields what is to be sent, and is given the answer.
+"""The logic shared by both clients, without I/O: each flow yields requests and receives their responses.
 
-A flow also yields numbers, which are seconds to pause. So the client that blocks and the one that awaits differ in a
-few lines only.
+A flow can also yield a number of seconds to sleep. As a result, the synchronous and asynchronous clients differ in only
+a few lines.
 """
 
 import json
@@ -19,11 +19,11 @@ from .tools import Tool, arguments_of, as_data, tools, uses_of
 
 T = TypeVar("T")
 
-# The longest time for one answer. Some operations wait up to 10 s for what another service decides.
+# The response timeout. Some operations wait up to 10 s for another service's decision.
 ANSWERED_WITHIN_S = 30.0
-# A feed says something every 15 s, so a longer silence means that the connection is gone.
+# A feed sends data every 15 s, so a longer silence means that the connection is lost.
 FEED_SILENCE_S = 45.0
-# Refusals that pass by themselves.
+# HTTP statuses of transient errors.
 PASSING = {429, 502, 503, 504}
 ENDED = {"completed", "failed", "rejected", "corrupt"}
 
@@ -34,9 +34,9 @@ class Request:
     path: str
     headers: Mapping[str, str]
     body: bytes | None = None
-    # The longest silence.
+    # The read timeout, in seconds.
     timeout: float = ANSWERED_WITHIN_S
-    # Takes each part of a feed, and returns whether to read on.
+    # Receives each chunk of a feed and returns whether to continue reading.
     take: Callable[[bytes], bool] | None = None
 
 
@@ -55,12 +55,12 @@ class Outcome:
     """A completed execution."""
 
     execution: ExecutionRecord
-    # By the ids of the steps. Empty if the caller may not see the payloads of others.
+    # Outputs by step ID. Empty if the caller is not allowed to read other principals' payloads.
     outputs: dict[str, Any]
 
 
 class Ticket(TypedDict):
-    """The right to report what became of a call. Keep it as secret as a password."""
+    """The credential for reporting the outcome of a call. Protect it like a password."""
 
     executionId: str
     stepId: str
@@ -76,7 +76,7 @@ class Feed:
         self._rest = b""
 
     def take(self, part: bytes) -> None:
-        # Only `\n` ends a line here. Texts inside of an event may hold other line ends.
+        # Only `\n` ends a line here. Strings inside an event may contain other line terminators.
         *lines, self._rest = (self._rest + part).split(b"\n")
         for line in lines:
             if line.startswith(b"id: "):
@@ -91,7 +91,7 @@ class Flows:
     ) -> None:
         self.url = (url or _setting("CONTROL_PLANE_URL", "url")).rstrip("/")
         if not self.url.startswith(("http://", "https://")):
-            raise ControlPlaneError("NOT_CONFIGURED", f"`{self.url}` is no URL: it begins with http:// or https://")
+            raise ControlPlaneError("NOT_CONFIGURED", f"invalid URL `{self.url}`: use http:// or https://")
         self._token = token or _setting("CONTROL_PLANE_TOKEN", "token")
         self._workspace = workspace
         self._patience = patience
@@ -126,7 +126,7 @@ class Flows:
             intent["metadata"] = {"playbook": playbook, "params": params or {}}
         if mode is not None:
             intent["mode"] = mode
-        # The request is repeated under the same key, so that it stays one execution if an answer is lost.
+        # Retries use the same key, so a lost response does not create a second execution.
         answer = yield from self.ask("intent.submit", intent, idempotency_key or str(uuid.uuid4()))
         return str(answer["executionId"])
 
@@ -147,14 +147,14 @@ class Flows:
         return Outcome(execution, outputs)
 
     def _follow(self, execution_id: str, feed: Feed, until: float | None) -> Flow[bool]:
-        """Reads the feed on one connection. Returns False once the execution has ended and all was read."""
+        """Reads the feed on one connection. Returns False once the execution has finished and all events are read."""
         silence = FEED_SILENCE_S
         if until is not None:
             silence = max(0.1, min(silence, until - time.monotonic()))
 
         def take(part: bytes) -> bool:
             feed.take(part)
-            # The next silence may last too long. Another connection goes on with less of it.
+            # The next read could overrun the deadline. If so, reconnect with a shorter read timeout.
             return until is None or until - time.monotonic() > 0.9 * silence
 
         began = feed.position
@@ -199,7 +199,7 @@ class Flows:
         return (yield from self._all("approval.list", {"all": everyones}))
 
     def vote(self, operation: Literal["approve", "reject"], approval: ApprovalSummary, why: str | None) -> Flow[None]:
-        """Votes on exactly what the approval shows: this plan, and these inputs."""
+        """Votes on exactly the plan and inputs that the approval shows."""
         voter = (yield from self.me())["id"]
         seen = {name: approval["approval"][name] for name in ("blockId", "planHash", "inputsDigest")}
         step = {"executionId": approval["executionId"], "stepId": approval["stepId"], **seen}
@@ -222,7 +222,7 @@ class Flows:
             cursor = {"cursor": page["nextCursor"]}
 
     def _send(self, request: Request) -> Flow[Answer]:
-        """Repeats a request until it is answered. The control plane takes a repeated command once."""
+        """Retries a request until it gets a response. The control plane deduplicates repeated commands."""
         until = time.monotonic() + self._patience
         pause = 0.1
         while True:
@@ -241,7 +241,7 @@ class Flows:
                 after = float(seconds) if seconds.isdigit() else 0.0
             except Unreachable as lost:
                 passing = lost
-            # Many clients that lose the same connection come back one after the other.
+            # Jitter keeps clients that were disconnected together from reconnecting at the same time.
             after = max(after, pause * random.uniform(0.5, 1))
             if time.monotonic() + after > until:
                 raise passing
@@ -252,14 +252,14 @@ class Flows:
 def _setting(name: str, argument: str) -> str:
     if value := os.environ.get(name):
         return value
-    raise ControlPlaneError("NOT_CONFIGURED", f"give `{argument}`, or set {name}")
+    raise ControlPlaneError("NOT_CONFIGURED", f"pass `{argument}` or set {name}")
 
 
 def _read(answer: Answer) -> Any:
     try:
         return json.loads(answer.body)
     except ValueError:
-        raise Refused("NOT_JSON", "what answers is not the API: check the URL", status=answer.status) from None
+        raise Refused("NOT_JSON", "the response is not from the API: check the URL", status=answer.status) from None
 
 
 def _refusal(answer: Answer) -> Refused:
@@ -270,5 +270,5 @@ def _refusal(answer: Answer) -> Refused:
         )
     except (ValueError, KeyError, TypeError):
         said = answer.body[:200].decode(errors="replace").strip()
-        return Refused(f"HTTP_{answer.status}", said or "no reason is given", status=answer.status)
+        return Refused(f"HTTP_{answer.status}", said or "no reason given", status=answer.status)
 

@@ -1,4 +1,4 @@
-"""The memory of a worker: what became of each call, by its idempotency key, also after a restart."""
+"""A worker's idempotency store: the outcome of each call by idempotency key, preserved across restarts."""
 
 import json
 import os
@@ -18,22 +18,22 @@ from .flows import Ticket
 if sys.platform != "win32":
     import fcntl
 
-# The number of calls that are remembered after their end.
+# The number of finished calls to retain.
 ENDED_MAX = 100_000
 
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS calls (
     number INTEGER PRIMARY KEY AUTOINCREMENT,
     key TEXT NOT NULL UNIQUE,
-    -- `atWork`, `accepted`, `done`, `failed`, or `unknown` where the function broke off.
+    -- `atWork`, `accepted`, `done`, `failed`, or `unknown` if the handler was interrupted.
     state TEXT NOT NULL,
-    -- The process that works on it.
+    -- The process that is handling the call.
     owner INTEGER NOT NULL,
     run TEXT NOT NULL,
     ticket TEXT NOT NULL,
-    -- Of a success, or of an accepted call.
+    -- The response to a successful or accepted call.
     answer TEXT,
-    -- Until when an accepted call is to be reported, in seconds since 1970.
+    -- The deadline for reporting an accepted call, in Unix seconds.
     until REAL
 )
 """
@@ -41,31 +41,31 @@ CREATE TABLE IF NOT EXISTS calls (
 
 @dataclass(frozen=True)
 class Next:
-    """What to do about a call."""
+    """How to handle a call."""
 
     do: Literal["act", "answer", "nothing"]
     answer: str = ""
-    # True if an earlier call with the same key may have had its effect.
+    # True if an earlier call with the same key may have taken effect.
     is_in_doubt: bool = False
 
 
 class Memory:
-    """Several processes of one machine may share a file. On Windows only one at a time may use it."""
+    """Processes on the same machine can share a file. On Windows, only one process at a time may use it."""
 
     def __init__(self, path: str | Path | None) -> None:
         if path is not None:
-            # The file holds outputs and tokens.
+            # The file contains outputs and tokens.
             os.close(os.open(path, os.O_RDWR | os.O_CREAT, 0o600))
         self._lock = threading.Lock()
         self._calls = sqlite3.connect(path or ":memory:", isolation_level=None, check_same_thread=False, timeout=30)
         self._calls.execute("PRAGMA journal_mode = WAL")
-        # An effect that is remembered stays remembered after a power cut.
+        # A recorded effect must survive a power failure.
         self._calls.execute("PRAGMA synchronous = FULL")
         self._calls.execute(SCHEMA)
         self._owners = Owners(None if path is None else Path(f"{path}-owners"))
 
     def begin(self, key: str, run: str, ticket: Ticket, *, may_repeat: bool, may_act: bool) -> Next:
-        """Says what to do about a call, and records that it is being worked on if that is to act."""
+        """Decides how to handle a call, and marks it as in progress if the handler should run."""
         with self._changes() as calls:
             known = "SELECT state, owner, run, answer, until FROM calls WHERE key = ?"
             row: tuple[Any, ...] = calls.execute(known, [key]).fetchone() or ("failed", 0, run, None, None)
@@ -75,11 +75,11 @@ class Memory:
             if state == "atWork" and self._owners.is_alive(owner):
                 return Next("answer", json.dumps({"inProgress": True}))
             if state == "accepted" and until > time.time():
-                # The newest token counts for every outcome.
+                # The newest token is valid for every outcome.
                 calls.execute("UPDATE calls SET ticket = ? WHERE key = ?", [json.dumps(ticket), key])
                 return Next("answer", answer)
             is_in_doubt = state != "failed"
-            # The control plane runs a doubtful step once more in a later run only if a person agreed.
+            # The control plane repeats a step with an unknown outcome in a later run only if a person agreed to it.
             if not may_act or (is_in_doubt and not may_repeat and run == earlier):
                 return Next("nothing", is_in_doubt=is_in_doubt)
             calls.execute(
@@ -89,7 +89,7 @@ class Memory:
             return Next("act", is_in_doubt=is_in_doubt)
 
     def accepted(self, key: str, answer: str, within_s: float) -> str:
-        """Records an accepted call. Returns the answer to it: its end may have been reported already."""
+        """Records an accepted call. Returns its response, which is the result if that has already been reported."""
         with self._changes() as calls:
             calls.execute(
                 "UPDATE calls SET state = 'accepted', answer = ?, until = ? WHERE key = ? AND state = 'atWork'",
@@ -125,10 +125,10 @@ class Memory:
 
 
 class Owners:
-    """Tells which of the processes that share a memory are alive.
+    """Tracks which of the processes that share a store are alive.
 
-    Each process locks one byte of a file, at the place of its number. The system frees the lock when the process ends,
-    however it ends.
+    Each process locks one byte of a file, at the offset given by its number. The operating system releases the lock
+    when the process exits for any reason.
     """
 
     def __init__(self, path: Path | None) -> None:

@@ -1,4 +1,4 @@
-"""Installed actions as the tools of a language model."""
+"""Exposes installed actions as tools for a language model."""
 
 import hashlib
 import json
@@ -11,7 +11,7 @@ from typing import Any
 from .errors import ControlPlaneError
 from .operations import ActionSummary
 
-# The longest name, and the characters that are in no name, for every model that is in use.
+# The maximum length and the forbidden characters of a tool name that all common models accept.
 NAME_MAX = 64
 NOT_IN_NAMES = re.compile(r"[^A-Za-z0-9_-]")
 
@@ -33,37 +33,37 @@ def tools(actions: Sequence[ActionSummary]) -> list[Tool]:
 
 
 def uses_of(name: str, actions: Sequence[ActionSummary]) -> str:
-    """The action of a tool. `actions` are all that are installed."""
+    """Returns the action for a tool name. `actions` must list all installed actions."""
     found = [action["uses"] for action in actions if name in (_short(action["uses"]), _long(action["uses"]))]
     if len(found) == 1:
         return found[0]
     if found:
-        raise ControlPlaneError("AMBIGUOUS_TOOL", f"`{name}` may be any of {', '.join(found)}: name the action itself")
-    raise ControlPlaneError("UNKNOWN_TOOL", f"no installed action is the tool `{name}`: see `tools()`")
+        raise ControlPlaneError("AMBIGUOUS_TOOL", f"`{name}` matches {', '.join(found)}: specify the action instead")
+    raise ControlPlaneError("UNKNOWN_TOOL", f"no installed action matches the tool `{name}`: see `tools()`")
 
 
 def arguments_of(uses: str, arguments: Mapping[str, Any] | str) -> Mapping[str, Any]:
-    """The arguments of a call, which some models give as text."""
+    """Returns the arguments of a call, which some models pass as a JSON string."""
     if not isinstance(arguments, str):
         return arguments
     try:
         read = json.loads(arguments or "{}")
     except ValueError as error:
-        raise ControlPlaneError("INVALID_JSON", f"the arguments of `{uses}` are not JSON: {error}") from None
+        raise ControlPlaneError("INVALID_JSON", f"the arguments of `{uses}` are not valid JSON: {error}") from None
     if not isinstance(read, dict):
         raise ControlPlaneError("INVALID_JSON", f"the arguments of `{uses}` are not a JSON object")
     return read
 
 
 def as_data(arguments: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The inputs of a step that pass these arguments unchanged. Arguments that refer to a secret stay plan syntax."""
+    """Returns step inputs that pass the arguments unchanged. Arguments that reference a secret remain plan syntax."""
     text = json.dumps(dict(arguments))
     return {"$literal": arguments} if '"$' in text and '{"$secret":' not in text else arguments
 
 
 def _tool(action: ActionSummary, is_taken: bool) -> Tool:
     uses = action["uses"]
-    # Some models refuse an object without `properties`.
+    # Some models reject an object schema without `properties`.
     schema = {"type": "object", "properties": {}, **(action["input"] if isinstance(action["input"], dict) else {})}
     return Tool(_long(uses) if is_taken else _short(uses), action.get("description", uses), schema, uses, action)
 
@@ -74,6 +74,6 @@ def _short(uses: str) -> str:
 
 
 def _long(uses: str) -> str:
-    """A name that no other action has."""
+    """Returns a name that is unique among all actions."""
     digest = hashlib.sha256(uses.encode()).hexdigest()[:8]
     return f"{NOT_IN_NAMES.sub('_', uses)[: NAME_MAX - 9]}_{digest}"

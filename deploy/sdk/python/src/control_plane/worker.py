@@ -1,4 +1,4 @@
-"""A worker: functions that are called for the actions of a skill, over NATS."""
+"""A worker that serves a skill's actions over NATS by calling handler functions."""
 
 import asyncio
 import contextlib
@@ -31,19 +31,19 @@ try:
 
     from . import chunks
 except ImportError as missing:
-    raise ImportError("a worker needs more: pip install 'control-plane-client[worker]'") from missing
+    raise ImportError("missing worker dependencies: pip install 'control-plane-client[worker]'") from missing
 
 log = logging.getLogger("control_plane.worker")
 
-# A broker that is silent for three of these is left: its host may be gone, and nobody would say so.
+# The worker disconnects after three intervals of silence, because the broker's host can fail without notice.
 PING_INTERVAL_S = 3
 CONNECTED_WITHIN_S = 5
-# Effects that the control plane repeats in doubt.
+# Effect types that the control plane retries when the outcome is unknown.
 REPEATABLE = {"read", "write"}
 
 
 class Failure(Exception):
-    """Raised by a function to say that the effect has not happened."""
+    """Raised by a handler to report that the effect did not occur."""
 
     def __init__(self, code: str, message: str, *, retryable: bool = False) -> None:
         super().__init__(f"{code}: {message}")
@@ -54,7 +54,7 @@ class Failure(Exception):
 
 @dataclass(frozen=True)
 class Accepted:
-    """The answer that a call is done later. `Call.accept` makes it."""
+    """A response indicating that the call will complete asynchronously. Create it with `Call.accept`."""
 
     within_s: float
 
@@ -62,7 +62,7 @@ class Accepted:
 @dataclass(frozen=True)
 class Call:
     inputs: dict[str, Any]
-    # The same for every repetition of one effect. Hand it on to whoever has the effect.
+    # The idempotency key, identical for every retry of an effect. Pass it to the system that performs the effect.
     key: str
     skill: str
     action: str
@@ -70,14 +70,14 @@ class Call:
     step_id: str
     run_id: str
     attempt: int
-    # True if an earlier call with this key broke off, and may have had its effect.
+    # True if an earlier call with this key was interrupted and may have taken effect.
     may_have_been_done: bool
     ticket: Ticket = field(repr=False)
     # W3C trace context.
     traceparent: str | None = None
 
     def accept(self, within_s: float) -> Accepted:
-        """Says that the work goes on after the answer. `Worker.report` tells its end."""
+        """Indicates that the work continues after the response. Report the outcome with `Worker.report`."""
         return Accepted(within_s)
 
 
@@ -94,13 +94,13 @@ class Action:
 
 
 class Worker:
-    """Calls functions for the executor, and each of them once for one idempotency key.
+    """Runs handlers for the executor's calls, once per idempotency key.
 
-    `memory` names a file that keeps what became of the calls over restarts. `manifests` are the skills' own, as files
-    or as objects: with them, inputs are checked, and entry points are known. Where the broker is and who connects is
-    taken from CONTROL_PLANE_NATS_URL, CONTROL_PLANE_NATS_USER, CONTROL_PLANE_NATS_PASSWORD_FILE and
-    CONTROL_PLANE_NATS_CA_FILE if it is left out. `plane` reports the end of accepted calls. Without it, the settings of
-    `AsyncControlPlane` are taken.
+    `memory` is the path of a file that preserves call outcomes across restarts. `manifests` are the skills' manifests,
+    as files or objects. They are used to validate inputs and look up entry points. The broker address and credentials
+    default to CONTROL_PLANE_NATS_URL, CONTROL_PLANE_NATS_USER, CONTROL_PLANE_NATS_PASSWORD_FILE and
+    CONTROL_PLANE_NATS_CA_FILE. `plane` is the client that reports the outcome of accepted calls. It defaults to an
+    `AsyncControlPlane` with default settings.
     """
 
     def __init__(
@@ -125,12 +125,12 @@ class Worker:
         self._tls = tls
         self._plane = plane
         self._calls_max = calls_max
-        # By entry point, and then by skill and action, or by "" for all that have no function of their own.
+        # Keyed by entry point, then by skill and action. The key "" holds the fallback for actions without a handler.
         self._actions: dict[str, dict[str, Action]] = {}
         self._slots = asyncio.Semaphore(calls_max)
         self._at_work: set[asyncio.Task[None]] = set()
         self._threads = ThreadPoolExecutor(calls_max, "worker")
-        # How often the connection was lost. An answer is let through only on the connection of its call.
+        # The number of disconnects. The broker allows a response only on the connection that received the call.
         self._connection = 0
 
     def action(
@@ -141,12 +141,12 @@ class Worker:
         input: Mapping[str, Any] | None = None,
         may_repeat: bool | None = None,
     ) -> Callable[[F], F]:
-        """Has a function called for an action such as `support.refunds/refund`, or for a whole entry point such as
-        `nats:support-refunds`.
+        """Registers a handler for an action, such as `support.refunds/refund`, or for a whole entry point.
 
-        The entry point of a skill that has no manifest here is its key with `-` for each `.`, unless it is given.
-        `input` is a JSON Schema. `may_repeat` says that the function may run again after it broke off, because it
-        changes nothing or looks first whether its effect is there; by a manifest this is so for `read` and `write`.
+        An entry point is written like `nats:support-refunds`. For a skill without a manifest, `entry_point` defaults to
+        the skill key with each `.` replaced by `-`. `input` is a JSON Schema. `may_repeat` allows the handler to run
+        again after an interruption. Set it if the handler changes nothing or first checks whether its effect has
+        already occurred. With a manifest, it defaults to true for `read` and `write` effects.
         """
         skill, _, action = name.partition("/")
         described: Mapping[str, Any] = {}
@@ -176,9 +176,9 @@ class Worker:
         return add
 
     def run(self) -> None:
-        """Serves until SIGTERM or Ctrl-C, and then ends the calls that have come."""
+        """Serves until SIGTERM or Ctrl-C, then finishes the calls already received."""
         logging.basicConfig(level=logging.INFO, format="%(levelname).1s %(name)s: %(message)s")
-        logging.getLogger("nats").setLevel(logging.CRITICAL)  # The worker says it itself.
+        logging.getLogger("nats").setLevel(logging.CRITICAL)  # The worker logs these errors itself.
         logging.getLogger("httpx").setLevel(logging.WARNING)
         asyncio.run(self._run())
 
@@ -188,16 +188,16 @@ class Worker:
 
         def told(number: int) -> None:
             stop.set()
-            loop.remove_signal_handler(number)  # The second signal ends the process at once.
+            loop.remove_signal_handler(number)  # A second signal terminates the process immediately.
 
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, told, number)
         await self.serve(stop)
 
     async def serve(self, stop: asyncio.Event) -> None:
-        """Serves until `stop` is set, and then ends the calls that have come."""
+        """Serves until `stop` is set, then finishes the calls already received."""
         if not self._actions:
-            raise ControlPlaneError("NO_ACTIONS", "the worker has no function: decorate one with `@worker.action(…)`")
+            raise ControlPlaneError("NO_ACTIONS", "the worker has no handlers: add one with `@worker.action(…)`")
         closed = asyncio.Event()
         stopping = asyncio.create_task(stop.wait())
         connecting = asyncio.create_task(self._connect(closed))
@@ -209,7 +209,7 @@ class Worker:
             skills = [f"cp.skill.{self._workspace}.{name}" for name in self._actions]
             # The first subjects tell the executor that this worker supports large calls.
             served = [subject + chunks.OFFERS for subject in skills] + skills
-            # Workers of one queue group share the calls.
+            # Calls are distributed among the workers in a queue group.
             calls = [await client.subscribe(it, "worker", partial(self._take, client, it)) for it in served]
             await client.flush()
             log.info("serving %s of workspace %s", ", ".join(self._actions), self._workspace)
@@ -217,13 +217,13 @@ class Worker:
             await asyncio.wait({closing, stopping}, return_when=asyncio.FIRST_COMPLETED)
             closing.cancel()
             if closed.is_set():
-                raise ControlPlaneError("CONNECTION_CLOSED", f"{self._url} has closed the connection for good")
-            # Ends each subscription once all that the broker has sent for it has come.
+                raise ControlPlaneError("CONNECTION_CLOSED", f"{self._url} closed the connection permanently")
+            # Close each subscription after receiving everything that the broker has sent to it.
             for subscription in calls if client.is_connected else []:
                 try:
                     await subscription.drain()
                 except NatsError as error:
-                    log.warning("calls that were on the way may have no answer: %r", error)
+                    log.warning("in-flight calls may not get a response: %r", error)
             while self._at_work:
                 await asyncio.wait(self._at_work)
             if client.is_connected:
@@ -236,13 +236,13 @@ class Worker:
             connecting.cancel()
 
     async def report(self, key: str, outcome: Mapping[str, Any] | Failure) -> None:
-        """Tells the end of an accepted call: its output, or why its effect has not happened.
+        """Reports the outcome of an accepted call: its output, or the reason its effect did not occur.
 
-        Any process that has the same `memory` may do so.
+        Any process that uses the same `memory` file can call this method.
         """
         ticket = self._memory.ticket(key)
         if ticket is None:
-            raise ControlPlaneError("UNKNOWN_CALL", f"this memory has no call with the key {key}")
+            raise ControlPlaneError("UNKNOWN_CALL", f"no recorded call has the key {key}")
         told: dict[str, Any] = {"outcome": "completed", "output": outcome}
         if isinstance(outcome, Failure):
             told = {"outcome": "failed", "errorCode": outcome.code, "error": outcome.message}
@@ -257,13 +257,13 @@ class Worker:
                 await plane.report(ticket, told)
 
     def _described(self, skill: str, action: str) -> Mapping[str, Any]:
-        """What the manifest says of an action."""
+        """Returns the manifest's definition of an action."""
         if skill not in self._manifests:
             return {}
         actions: Mapping[str, Any] = self._manifests[skill].get("metadata", {}).get("actions", {})
         if action not in actions:
             there = ", ".join(actions)
-            raise ControlPlaneError("UNKNOWN_ACTION", f"`{skill}` has no action `{action}`: it has {there}")
+            raise ControlPlaneError("UNKNOWN_ACTION", f"`{skill}` has no action `{action}` (available: {there})")
         described: Mapping[str, Any] = actions[action]
         return described
 
@@ -271,7 +271,7 @@ class Worker:
         said = set()
 
         async def on_error(error: Exception) -> None:
-            # The client tries again for ever. Each reason is said once.
+            # The client retries indefinitely. Log each distinct error once.
             if repr(error) not in said:
                 said.add(repr(error))
                 log.warning("connection to %s: %s", self._url, error)
@@ -281,7 +281,7 @@ class Worker:
 
         async def on_reconnected() -> None:
             said.clear()
-            log.info("connected again")
+            log.info("reconnected")
 
         async def on_closed() -> None:
             closed.set()
@@ -315,7 +315,7 @@ class Worker:
 
     async def _take(self, client: Client, subject: str, message: Msg) -> None:
         if message.subject != subject or not message.reply.startswith(chunks.CALLER_INBOX):
-            log.warning("refused on %s: not a call of the executor", subject)
+            log.warning("rejected a message on %s: not a call from the executor", subject)
             return
         connection = self._connection
         # The client awaits this before it delivers the next call, so a full worker stops reading.
@@ -328,7 +328,7 @@ class Worker:
         self._at_work.discard(task)
         self._slots.release()
         if not task.cancelled() and (error := task.exception()):
-            log.error("a call was not answered: %r", error, exc_info=error)
+            log.error("failed to respond to a call: %r", error, exc_info=error)
 
     async def _answer(self, client: Client, message: Msg, connection: int) -> None:
         if message.subject.split(".")[4:] == ["chunks"]:
@@ -338,31 +338,31 @@ class Worker:
         except Failure as failure:
             error = {"code": failure.code, "message": failure.message, "retryable": failure.retryable}
             answer = json.dumps({"error": error})
-        # After a lost connection the call comes again, and is answered from memory.
+        # After a disconnect, the call is sent again and answered from the stored outcome.
         if answer is not None and connection == self._connection:
             await chunks.send(client, message, answer.encode())
 
     async def _once(self, message: Msg) -> str | None:
-        """The answer to a call, or None where any answer might be false."""
+        """Returns the response to a call, or None if any response could be wrong."""
         body = _read(message, self._workspace)
         key, name = body["idempotencyKey"], f"{body['skill']}/{body['action']}"
         actions = self._actions[message.subject.rsplit(".", 1)[-1]]
         action = actions.get(name) or actions.get("")
         if action is None:
-            raise Failure("UNKNOWN_ACTION", f"this worker has no function for `{name}`")
+            raise Failure("UNKNOWN_ACTION", f"this worker has no handler for `{name}`")
         _check(action, body["inputs"])
         headers = message.headers or {}
         ticket = Ticket(executionId=body["executionId"], stepId=body["stepId"], token=headers.get("Cp-Token", ""))
-        # Nobody waits after the deadline, so a call must not begin then.
+        # The caller stops waiting at the deadline, so a call must not start after it.
         in_time = datetime.fromisoformat(body["deadline"]).timestamp() > time.time()
         then = self._memory.begin(key, body["runId"], ticket, may_repeat=action.may_repeat, may_act=in_time)
         if then.do == "answer":
             return then.answer
         if then.do == "nothing":
             log.warning(
-                "%s key=%.12s is not begun: %s", name, key,
-                "an earlier call broke off and may have had its effect, so a person has to decide" if in_time
-                else "nobody waits for it any more, or the clock of this machine is ahead",
+                "%s key=%.12s not started: %s", name, key,
+                "an earlier call was interrupted and may have taken effect, so an operator must decide" if in_time
+                else "the deadline has passed, or this machine's clock is ahead",
             )  # fmt: skip
             return None
         call = Call(
@@ -377,9 +377,9 @@ class Worker:
             log.info("%s key=%.12s attempt=%s: %s", name, key, call.attempt, failure)
             raise
         except BaseException:
-            # Nothing is answered: whether there was an effect is not known.
+            # Send no response, because the outcome is unknown.
             self._memory.end(key, "unknown")
-            log.exception("%s key=%.12s broke off; raise `Failure` where nothing was done", name, key)
+            log.exception("%s key=%.12s was interrupted; raise `Failure` if the effect did not occur", name, key)
             return None
         log.info("%s key=%.12s attempt=%s: done", name, key, call.attempt)
         return answer
@@ -412,18 +412,18 @@ def _read(message: Msg, workspace: str) -> dict[str, Any]:
     except (ValueError, KeyError, TypeError) as error:
         raise Failure("INVALID_REQUEST", f"not a skill call: {error!r}") from None
     if not is_call or (message.headers or {}).get("Idempotency-Key", body["idempotencyKey"]) != body["idempotencyKey"]:
-        raise Failure("INVALID_REQUEST", "not a skill call: a member has the wrong type, or the keys differ")
+        raise Failure("INVALID_REQUEST", "not a skill call: a field has the wrong type, or the idempotency keys differ")
     if body["workspace"] != workspace:
         raise Failure("INVALID_REQUEST", f"this worker serves the workspace {workspace}")
     return body
 
 
 def _check(action: Action, inputs: dict[str, Any]) -> None:
-    """Refuses inputs that do not fit the schema. The reasons leave out the inputs, which may be confidential."""
+    """Rejects inputs that do not match the schema. The messages omit the inputs, which may be confidential."""
     if action.validator is None:
         return
     faults = [
-        f"{fault.json_path} breaks `{fault.validator}: {json.dumps(fault.validator_value)[:200]}`"
+        f"{fault.json_path} violates `{fault.validator}: {json.dumps(fault.validator_value)[:200]}`"
         for fault in action.validator.iter_errors(inputs)
     ]
     if faults:
