@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Serves the demo's four skills over NATS, on a small shop that lives in memory.
+"""Serves the demo's four skills over NATS, backed by a small in-memory shop.
 
-A worker needs one thing from a client library: answering requests. Each call is a JSON request on
-`cp.skill.<workspace>.<entry point>`; the answer is {"output": …}, {"error": {…}} or, while a call
-with the same key is still being worked on, {"inProgress": true}.
+A worker only needs a client library that can reply to requests. Each call is a JSON request on
+`cp.skill.<workspace>.<entry point>`. The response is {"output": …}, {"error": {…}} or, while a call with the same key
+is still running, {"inProgress": true}.
 """
 
 import argparse
@@ -27,11 +27,11 @@ from nats.aio.subscription import Subscription
 
 log = logging.getLogger("worker")
 
-# Calls at work at once; more wait in the subscription.
+# The maximum number of concurrent calls. Additional calls wait in the subscription.
 CALLS_MAX = 64
-# A broker that is silent for three of these is left: its host may be gone, and nobody would say so.
+# The worker disconnects after three intervals of silence, because the broker's host can fail without notice.
 PING_INTERVAL_S = 3
-# Answers kept for repeated keys. A key comes again within minutes of its first call or never.
+# The number of responses kept for repeated keys. A key is repeated within minutes of its first call, or never.
 ANSWERS_MAX = 10_000
 
 # Takes the inputs of a call and returns its output.
@@ -39,7 +39,7 @@ Action = Callable[..., dict[str, Any]]
 
 
 class Failure(Exception):
-    """An effect that did not happen."""
+    """Indicates that the effect did not occur."""
 
     def __init__(self, code: str, message: str, retryable: bool = False) -> None:
         super().__init__(message)
@@ -47,7 +47,7 @@ class Failure(Exception):
 
 
 class Shop:
-    """Orders, refunds, sent mail and accounts, from the same start each time."""
+    """Orders, refunds, sent email and accounts, with the same initial state on every start."""
 
     def __init__(self) -> None:
         self.accounts = {
@@ -61,7 +61,7 @@ class Shop:
         }
         self.refunds: list[tuple[str, int]] = []
         self.outbox: list[tuple[str, str, str]] = []
-        # The items set aside, by reservation; None once they were put back.
+        # Reserved items by reservation ID, or None after release.
         self.reserved: dict[str, str | None] = {}
 
     def order(self, number: str) -> dict[str, Any]:
@@ -94,7 +94,7 @@ class Shop:
 
     def release(self, reservationId: str) -> dict[str, Any]:
         if self.reserved.get(reservationId) is None:
-            raise Failure("NOT_RESERVED", f"nothing is set aside as {reservationId}")
+            raise Failure("NOT_RESERVED", f"there is no active reservation {reservationId}")
         self.reserved[reservationId] = None
         return {"reservationId": reservationId}
 
@@ -143,13 +143,13 @@ class Worker:
         self.dedup = dedup
         self.count_file = count_file
         self.delay_ms = delay_ms
-        # By idempotency key: the answer of a success, None while it is being worked on.
+        # By idempotency key: the successful response, or None while the call is running.
         self.answers: OrderedDict[str, dict[str, Any] | None] = OrderedDict()
         self.slots = asyncio.Semaphore(CALLS_MAX)
         self.calls: set[asyncio.Task[None]] = set()
 
     async def serve(self, client: Client) -> list[Subscription]:
-        # A queue group: several workers share the calls.
+        # The queue group distributes calls among several workers.
         subjects = [f"cp.skill.{self.workspace}.{name}" for name in self.skills]
         return [
             await client.subscribe(subject, queue="worker", cb=functools.partial(self.take, subject))
@@ -157,11 +157,11 @@ class Worker:
         ]
 
     async def take(self, subject: str, message: Msg) -> None:
-        # The broker delivers what a stream holds to any subject, if a consumer asks for it: under
-        # the subject it was stored at, to be acknowledged. Only the executor calls.
+        # Only the executor may call a worker. A consumer can make the broker deliver stored messages to any subject,
+        # but they keep their original subject and expect an acknowledgment.
         if message.subject != subject or not message.reply.startswith(self.caller_inbox):
             log.warning(
-                "refused on %s: not a call of the executor, but %s for %s",
+                "rejected on %s: not a call of the executor (subject %s, reply to %s)",
                 subject, message.subject, message.reply or "nobody",
             )  # fmt: skip
             return
@@ -175,8 +175,8 @@ class Worker:
         self.calls.discard(call)
         self.slots.release()
         if not call.cancelled() and (error := call.exception()):
-            # Nothing was answered: the caller times out, which is the truth about this effect.
-            log.error("call broke off: %r", error, exc_info=error)
+            # No response was sent, so the caller times out. This is correct, because the outcome is unknown.
+            log.error("call was interrupted: %r", error, exc_info=error)
 
     async def answer(self, message: Msg) -> None:
         started = time.monotonic()
@@ -195,7 +195,7 @@ class Worker:
         )  # fmt: skip
 
     async def once(self, name: str, request: dict[str, Any]) -> dict[str, Any]:
-        """Acts, or answers a repeated key from memory: with a success only, never a failure."""
+        """Runs the action, or returns the stored response for a repeated key. Only successes are stored."""
         if not self.dedup:
             return {"output": await self.act(name, request)}
         key = request["idempotencyKey"]
@@ -216,7 +216,7 @@ class Worker:
         while len(self.answers) > ANSWERS_MAX:
             oldest = next(iter(self.answers))
             if self.answers[oldest] is None:
-                # At most CALLS_MAX of these: it gets its answer soon.
+                # The call is still running and will finish soon. There are at most CALLS_MAX of these.
                 self.answers.move_to_end(oldest)
             else:
                 del self.answers[oldest]
@@ -252,11 +252,11 @@ def read(message: Msg, workspace: str) -> dict[str, Any]:
     except (ValueError, KeyError, TypeError) as error:
         raise Failure("INVALID_REQUEST", f"not a skill call: {error!r}") from error
     if not all(isinstance(text, str) for text in texts) or not isinstance(inputs, dict):
-        raise Failure("INVALID_REQUEST", "not a skill call: a member has the wrong type")
+        raise Failure("INVALID_REQUEST", "not a skill call: a field has the wrong type")
     if request["workspace"] != workspace:
         raise Failure("INVALID_REQUEST", f"this worker serves the workspace {workspace}")
     if (message.headers or {}).get("Idempotency-Key", texts[0]) != texts[0]:
-        raise Failure("INVALID_REQUEST", "header and body name different idempotency keys")
+        raise Failure("INVALID_REQUEST", "the header and the body have different idempotency keys")
     return request
 
 
@@ -274,17 +274,17 @@ def arguments() -> argparse.Namespace:
     parser.add_argument(
         "--password",
         default=env("CP_NATS_PASSWORD"),
-        help="better given as CP_NATS_PASSWORD, where other users of this machine cannot see it",
+        help="prefer CP_NATS_PASSWORD, which other users of this machine cannot see",
     )
     parser.add_argument("--workspace", default=env("CP_WORKSPACE", "demo"))
     parser.add_argument(
         "--caller-inbox",
         metavar="PREFIX",
         default=env("CP_CALLER_INBOX", "_INBOX_executor."),
-        help="where calls want their answers; others are refused",
+        help="required prefix of a call's reply subject; other calls are rejected",
     )
-    parser.add_argument("--count-file", metavar="FILE", help="append one JSON line per real call")
-    parser.add_argument("--no-dedup", action="store_true", help="act on every call")
+    parser.add_argument("--count-file", metavar="FILE", help="append one JSON line per executed call")
+    parser.add_argument("--no-dedup", action="store_true", help="execute every call, even a repeated one")
     parser.add_argument("--delay-ms", type=int, default=0, metavar="N", help="how long each call takes")
     return parser.parse_args()
 
@@ -293,7 +293,7 @@ async def connect(options: argparse.Namespace) -> Client:
     said = None
 
     async def on_error(error: Exception) -> None:
-        # The client tries again for ever; say each reason once.
+        # The client retries indefinitely. Log each distinct error once.
         nonlocal said
         if str(error) != said:
             said = str(error)
@@ -344,5 +344,5 @@ async def main() -> None:
 
 if __name__ == "__main__":
     logging.basicConfig(stream=sys.stderr, level=logging.INFO, format="%(levelname).1s worker: %(message)s")
-    logging.getLogger("nats").setLevel(logging.CRITICAL)  # the worker says it itself
+    logging.getLogger("nats").setLevel(logging.CRITICAL)  # the worker logs these errors itself
     asyncio.run(main())

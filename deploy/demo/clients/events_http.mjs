@@ -1,5 +1,5 @@
-// Submits an intent as a CloudEvent over HTTP, twice in structured and twice in binary mode. All
-// four requests are one execution.
+// Submits an intent as a CloudEvent over HTTP, twice in structured mode and twice in binary mode. The four requests
+// create a single execution.
 import { CloudEvent, HTTP } from "cloudevents";
 
 const { CONTROL_PLANE_URL: url, CONTROL_PLANE_TOKEN: token } = process.env;

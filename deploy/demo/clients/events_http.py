@@ -1,5 +1,7 @@
-"""Submits an intent as a CloudEvent over HTTP, twice in structured and twice in binary mode. All
-four requests are one execution."""
+"""Submits an intent as a CloudEvent over HTTP, twice in structured mode and twice in binary mode.
+
+The four requests create a single execution.
+"""
 
 import json
 import os

@@ -1,6 +1,8 @@
-"""Submits an intent as a CloudEvent through the durable inbox, twice in structured and twice in
-binary mode. All four messages are one execution. An acknowledged message waits until a service
-takes it, even if none is running."""
+"""Submits an intent as a CloudEvent through the durable inbox, twice in structured mode and twice in binary mode.
+
+The four messages create a single execution. An acknowledged message is stored until a service consumes it, even if no
+service is running.
+"""
 
 import asyncio
 import os
@@ -12,8 +14,7 @@ from cloudevents.core.bindings.http import to_binary, to_structured
 from cloudevents.core.formats.json import JSONFormat
 from cloudevents.core.v1.event import CloudEvent
 
-# The name of the user is `<workspace>.<principal>`. The broker lets it publish to its own inbox,
-# and to no other.
+# The user name is `<workspace>.<principal>`. The broker allows it to publish only to its own inbox.
 USER = os.environ["CONTROL_PLANE_NATS_USER"]
 
 
@@ -22,7 +23,7 @@ async def main(order: str) -> None:
         os.environ["CONTROL_PLANE_NATS_URL"],
         user=USER,
         password=Path(os.environ["CONTROL_PLANE_NATS_PASSWORD_FILE"]).read_text().strip(),
-        ping_interval=3,  # a broker whose host is gone is left after 9 s
+        ping_interval=3,  # disconnect after 9 s if the broker's host is down
     )
     draft = {"steps": [{"id": "say", "uses": "core.echo/echo", "with": {"message": order}}]}
     event = CloudEvent(
@@ -30,7 +31,7 @@ async def main(order: str) -> None:
         {"workspaceId": "demo", "text": f"Say {order}", "draft": draft},
     )
     for encode in (to_structured, to_binary, to_structured, to_binary):
-        # NATS has the same two modes, with the headers of HTTP.
+        # NATS supports the same two modes, with the same headers as HTTP.
         message = encode(event, JSONFormat())
         kept = await broker.jetstream().publish(f"cp.inbox.{USER}", message.body, headers=message.headers)
         print(encode.__name__, "is kept in", kept.stream, "as", kept.seq)

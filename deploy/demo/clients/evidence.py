@@ -1,9 +1,11 @@
-"""Checks what `controlplane evidence get` gave, with nothing of ours: that the checkpoint is signed with the
-key that was named, that each event is in it, and that each is chained to the one before. Python alone is enough.
+"""Verifies the output of `controlplane evidence get` independently, using only the Python standard library.
+
+Checks that the checkpoint is signed with the given key, that it includes each event, and that each event is chained to
+the previous one.
 
     python3 evidence.py evidence.json <key>
 
-What was decided from these events, and whether rightly, is checked by `controlplane evidence verify`.
+To check the decisions made from these events as well, use `controlplane evidence verify`.
 """
 
 import base64
@@ -41,7 +43,7 @@ def point(data: bytes) -> Point:
     if x * x % P != square:
         x = x * pow(2, (P - 1) // 4, P) % P
     if x * x % P != square or y >= P:
-        raise SystemExit("a key or a signature is no point of the curve")
+        raise SystemExit("a key or signature is not a point on the curve")
     return (P - x if x & 1 != is_odd else x), y
 
 
@@ -53,7 +55,7 @@ def is_signed(key: bytes, text: bytes, signature: bytes) -> bool:
 
 
 def checkpoint(note: str, verifier: str) -> tuple[dict[str, tuple[int, bytes]], list[str]]:
-    """{stream: (number of events, root)}, and the signed statement of which events are the whole evidence."""
+    """Returns {stream: (number of events, root)} and the signed statement of which events form the evidence."""
     name, _id, encoded = verifier.split("+", 2)
     key = base64.b64decode(encoded)[1:]
     text, _, signatures = note.rpartition("\n\n")
@@ -71,17 +73,17 @@ def checkpoint(note: str, verifier: str) -> tuple[dict[str, tuple[int, bytes]], 
 def event_hash(event: dict[str, Any]) -> bytes:
     headers = "".join(f"{name}:{value}\n" for name, value in sorted(event["headers"]))
     payload = base64.b64decode(event["payload"])
-    # A large payload is stored apart from its event, which has the digest.
+    # A large payload is stored separately, and its event contains the digest.
     apart = dict(event["headers"]).get("ce-dataref")
     if apart:
         if apart != "sha256:" + hashlib.sha256(payload).hexdigest():
-            raise SystemExit(f"not its payload: {event['subject']}")
+            raise SystemExit(f"the payload does not match its digest: {event['subject']}")
         payload = b""
     return hashlib.sha256(f"cp.event.v1\n{event['subject']}\n{headers}\n".encode() + payload).digest()
 
 
 def is_in(event: dict[str, Any], size: int, signed: bytes) -> bool:
-    """Hashes from the leaf up to the root, as RFC 9162 checks an inclusion proof (2.1.3.2)."""
+    """Verifies an inclusion proof by hashing from the leaf to the root (RFC 9162, section 2.1.3.2)."""
     node = hashlib.sha256(b"\0" + event_hash(event)).digest()
     index, last = event["sequence"] - 1, size - 1
     if not 0 <= index <= last:
@@ -104,14 +106,14 @@ trees, shown = checkpoint(evidence["checkpoint"], sys.argv[2])
 hashes: dict[tuple[str | int, ...], bytes] = {}
 for event in evidence["entries"]:
     if not is_in(event, *trees[event["stream"]]):
-        raise SystemExit(f"not signed for: {event['subject']}")
+        raise SystemExit(f"the checkpoint does not include this event: {event['subject']}")
     # controlPlane.<workspace>.<aggregate>.<shard>.<id>.<version>.<event>
     aggregate, version = event["subject"].split(".")[:5], int(event["subject"].split(".")[5])
     before = hashes.get((*aggregate, version - 1), b"").hex() or None
     if dict(event["headers"]).get("ce-prevhash") != before:
-        raise SystemExit(f"not chained to the event before it: {event['subject']}")
+        raise SystemExit(f"not chained to the previous event: {event['subject']}")
     hashes[(*aggregate, version)] = event_hash(event)
 digest = base64.b64encode(hashlib.sha256(b"".join(hashes.values())).digest()).decode()
 if shown != ["shown", evidence["workspaceId"], evidence["executionId"], str(len(hashes)), digest]:
-    raise SystemExit("these are not the events that were signed for as the evidence of this execution")
+    raise SystemExit("these events differ from those that were signed as the evidence of this execution")
 print(f"{len(hashes)} events of {evidence['executionId']} are signed for, and chained")

@@ -1,6 +1,7 @@
-"""An executor of your own: takes a step, says at once that it will be done later, lets your system do
-it, and reports what became of it. `desk` is where your system goes; here a person would close a ticket
-within a second."""
+"""A custom executor: accepts a step immediately, runs it in your own system, and reports the outcome.
+
+Replace `desk` with a call to your system. Here it simulates a person who closes a ticket within a second.
+"""
 
 import asyncio
 import json
@@ -18,7 +19,7 @@ URL = os.environ["CONTROL_PLANE_URL"]
 HEADERS = {"Authorization": "Bearer " + os.environ["CONTROL_PLANE_TOKEN"], "Content-Type": "application/json"}
 ACCEPTED = json.dumps({"accepted": {"expiresAfterMs": 3_600_000}}).encode()
 
-# By idempotency key: a repeated call is the same work. Yours is kept in a database.
+# Keyed by idempotency key, so a repeated call does not repeat the work. In production, store this in a database.
 tickets: dict[str, asyncio.Task[dict[str, Any]]] = {}
 
 
@@ -43,7 +44,7 @@ def report(call: dict[str, Any], token: str, output: dict[str, Any]) -> None:
             return print("reported", call["executionId"], call["stepId"], flush=True)
         except urllib.error.HTTPError as refused:
             print("refused", refused.read().decode(), flush=True)
-            # What passes is sent again: the same report twice is one.
+            # Retry transient errors. Reports are idempotent.
             if refused.code not in (401, 429) and refused.code < 500:
                 return
         except urllib.error.URLError as unreachable:
@@ -54,7 +55,7 @@ async def work(call: dict[str, Any], token: str) -> None:
     key = call["idempotencyKey"]
     if key not in tickets:
         tickets[key] = asyncio.create_task(desk(key, call["inputs"]))
-    # Each attempt has a token of its own.
+    # Each attempt has its own token.
     await asyncio.to_thread(report, call, token, await tickets[key])
 
 
@@ -62,7 +63,7 @@ async def main() -> None:
     at_work: set[asyncio.Task[None]] = set()
 
     async def take(message: Msg) -> None:
-        # Only the executor calls; the broker would deliver what a stream holds, too.
+        # Accept calls only from the executor. The broker could also deliver stored stream messages here.
         if not message.reply.startswith("_INBOX_executor."):
             return
         call = json.loads(message.data)
@@ -77,7 +78,7 @@ async def main() -> None:
         user="worker",
         password=Path(os.environ["WORKER_PASSWORD_FILE"]).read_text().strip(),
         max_reconnect_attempts=-1,
-        # A broker whose host is gone refuses nothing: it is left after 9 s of silence.
+        # A broker whose host is down does not reset the connection, so disconnect after 9 s of silence.
         ping_interval=3,
         max_outstanding_pings=2,
     )

@@ -1,6 +1,8 @@
-"""An outside planner, which drafts a plan for every intent that comes without one. Its drafts are
-compiled and judged like any others, and it needs only the role `planner`. This planner has a single
-rule: it echoes the text of the intent. Python alone is enough."""
+"""An external planner that drafts a plan for every intent submitted without one.
+
+Its drafts are compiled and evaluated like any others, and it needs only the `planner` role. This planner has a single
+rule: it echoes the text of the intent. It uses only the Python standard library.
+"""
 
 import json
 import os
@@ -36,14 +38,14 @@ def answer(execution: str) -> None:
     except urllib.error.HTTPError as refused:
         if refused.code in (401, 429) or refused.code >= 500:
             raise
-        # For example, the execution was cancelled meanwhile, or another planner was first.
+        # For example, the execution was canceled in the meantime, or another planner responded first.
         print("refused", execution, refused.read().decode(), flush=True)
 
 
 waiting = json.load(ask("/v1/executions?waitingFor=draft"))
 for item in waiting["items"]:
     answer(item["executionId"])
-# The feed starts at the position of that list, so nothing is missed between the two.
+# The feed starts at the position of that list, so no event is missed in between.
 position = waiting["position"]
 while True:
     try:
@@ -57,9 +59,8 @@ while True:
                 elif name == "data":
                     answer(json.loads(value)["data"]["executionId"])
                 elif not name:
-                    # The position moves only after the answer, so a request that could not be
-                    # answered comes again.
+                    # Advance the position only after responding, so that a request that failed is delivered again.
                     position = told_at
     except OSError as ended:
-        print("from the last position on again:", getattr(ended, "url", ""), ended, flush=True)
+        print("resuming from the last position:", getattr(ended, "url", ""), ended, flush=True)
     time.sleep(1)

@@ -1,5 +1,5 @@
-// Submits an intent, follows it to its end, and prints what happened. Node 18 or newer is enough.
-import crypto from "node:crypto"; // No global before Node 20.
+// Submits an intent, waits for it to finish, and prints the result. Requires only Node 18 or newer.
+import crypto from "node:crypto"; // Not a global before Node 20.
 
 const { CONTROL_PLANE_URL: url, CONTROL_PLANE_TOKEN: token } = process.env;
 const headers = { Authorization: `Bearer ${token}`, "Content-Type": "application/json" };
@@ -13,16 +13,16 @@ async function ask(path, body, more) {
 
 const draft = { steps: [{ id: "say", uses: "core.echo/echo", with: { message: "hello" } }] };
 const intent = { workspaceId: "demo", text: "Say hello from Node", draft };
-// The request can be repeated under its key, for example after a lost answer. It stays one execution.
+// The idempotency key makes the request safe to retry, for example after a lost response: it creates one execution.
 const submitted = await ask("/v1/intents", intent, { "Idempotency-Key": crypto.randomUUID() });
 const { executionId } = await submitted.json();
 console.log("execution", executionId);
-let told = ""; // The feed begins with past events, and ends with the execution.
+let told = ""; // The feed starts with past events and closes when the execution finishes.
 for await (const chunk of (await ask(`/v1/executions/${executionId}/events`)).body.pipeThrough(new TextDecoderStream())) {
   told += chunk;
 }
 for (const [, event] of told.matchAll(/^data: (.*)$/gm)) console.log("event", JSON.parse(event).type);
-// Whoever submitted the intent may see the payloads.
+// The requester is allowed to read the payloads.
 const record = await (await ask(`/v1/executions/${executionId}?includePayloads=true`)).json();
 console.log("status", record.execution.status);
 for (const { stepId, output } of record.values) console.log("gave", stepId, JSON.stringify(output));

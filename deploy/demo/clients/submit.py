@@ -1,4 +1,4 @@
-"""Submits an intent, follows it to its end, and prints what happened. Python alone is enough."""
+"""Submits an intent, waits for it to finish, and prints the result. Uses only the Python standard library."""
 
 import json
 import os
@@ -16,18 +16,18 @@ def ask(path: str, body: Any = None, **headers: str) -> Any:
     try:
         return urlopen(Request(URL + path, send, HEADERS | headers), timeout=60)
     except HTTPError as refused:
-        raise SystemExit(f"{path}: {refused.read().decode()}") from None  # says what is wrong, and what to do
+        raise SystemExit(f"{path}: {refused.read().decode()}") from None  # describes the problem and the fix
 
 
 draft = {"steps": [{"id": "say", "uses": "core.echo/echo", "with": {"message": "hello"}}]}
 intent = {"workspaceId": "demo", "text": "Say hello from Python", "draft": draft}
-# The request can be repeated under its key, for example after a lost answer. It stays one execution.
+# The idempotency key makes the request safe to retry, for example after a lost response: it creates one execution.
 execution = json.load(ask("/v1/intents", intent, **{"Idempotency-Key": str(uuid.uuid4())}))["executionId"]
 print("execution", execution)
-for line in ask(f"/v1/executions/{execution}/events"):  # begins with past events, ends with the execution
+for line in ask(f"/v1/executions/{execution}/events"):  # starts with past events, closes when the execution finishes
     if line.startswith(b"data:"):
         print("event", json.loads(line[5:])["type"])
-record = json.load(ask(f"/v1/executions/{execution}?includePayloads=true"))  # shown to the requester
+record = json.load(ask(f"/v1/executions/{execution}?includePayloads=true"))  # visible to the requester
 print("status", record["execution"]["status"])
 for step in record["values"]:
     print("gave", step["stepId"], json.dumps(step.get("output")))
