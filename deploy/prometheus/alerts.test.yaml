@@ -1,4 +1,4 @@
-# Each alert fires in the fault that it is for, and nothing else does: `promtool test rules alerts.test.yaml`.
+# Each failure fires its own alert and no other: `promtool test rules alerts.test.yaml`.
 rule_files: [alerts.yaml]
 evaluation_interval: 15s
 
@@ -24,7 +24,7 @@ tests:
     promql_expr_test:
       - { expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 1h }
 
-  - name: a service is gone
+  - name: a service is down
     interval: 15s
     input_series:
       - { series: 'up{job="control-plane",instance="executor:8080"}', values: 1x8 0x12 }
@@ -51,7 +51,7 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="ControlPlaneIncident"}', value: 1 }]
 
-  - name: a service that ends again and again
+  - name: a service restarts repeatedly
     interval: 15s
     input_series:
       - series: 'process_start_time_seconds{job="control-plane",instance="executor:8080",service="executor"}'
@@ -61,8 +61,8 @@ tests:
         eval_time: 9m
         exp_samples: [{ labels: '{alertname="ControlPlaneRestarting"}', value: 1 }]
 
-  # Its last numbers are read before it ends; those of the next process begin at zero.
-  - name: one process ends because the log was put back
+  # Its final metrics are scraped before it exits. The next process's metrics start at zero.
+  - name: one process exits because the log was rolled back
     interval: 15s
     input_series:
       - { series: 'control_plane_troubles_total{service="verifier",trouble="fatal"}', values: 0x8 1 0x12 }
@@ -100,7 +100,7 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="ControlPlaneExecutionsFail"}', value: 1 }]
 
-  - name: a worker is restarted, and later stays away
+  - name: a worker restarts, and later stays down
     interval: 15s
     input_series:
       - { series: 'control_plane_calls_without_worker_total{service="executor"}', values: 0+5x4 20x20 21+1x24 }
@@ -122,7 +122,7 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{alertname="ControlPlaneApprovalsExpire"}', value: 1 }]
 
-  - name: an executor is behind
+  - name: an executor has a backlog
     interval: 15s
     input_series:
       - { series: 'control_plane_consumer_pending{service="executor",consumer="executions",stream="CONTROL_PLANE_00"}', values: 0x8 6000x80 }
@@ -131,7 +131,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: '{alertname="ControlPlaneBehind"}', value: 1 }]
 
-  - name: the read model is behind
+  - name: the read model lags
     interval: 15s
     input_series:
       - { series: 'control_plane_projection_delay_seconds_bucket{service="projector",le="10.0"}', values: 0x100 }
@@ -161,7 +161,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: '{alertname="ControlPlaneStoreHalfFull"}', value: 1 }]
 
-  # As it is configured by `broker-config`: the account has no limit, and one server of three is filling.
+  # Matches the output of `broker-config`: the account has no limit. One of three servers is filling up.
   - name: a server has used more than half of its disk
     interval: 15s
     input_series:
@@ -186,7 +186,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: '{alertname="ControlPlaneBrokerServerOff"}', value: 1 }]
 
-  - name: a destination takes no notices, and another one does
+  - name: notifications fail for one destination and succeed for another
     interval: 15s
     input_series:
       - { series: 'control_plane_notices_total{service="notifier",destination="approvers",outcome="failed"}', values: 0+1x80 }
@@ -197,7 +197,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: '{alertname="ControlPlaneNoticesNotTaken"}', value: 1 }]
 
-  - name: an identity provider is out
+  - name: an identity provider is down
     interval: 15s
     input_series:
       - { series: 'control_plane_requests_turned_away_total{service="intake",interface="http",reason="failed"}', values: 0x8 0+1x80 }
@@ -206,7 +206,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: '{alertname="ControlPlaneCannotTellWhoAsks"}', value: 1 }]
 
-  - name: one request of ten is answered with an error
+  - name: one request in ten returns an error
     interval: 15s
     input_series:
       - { series: 'control_plane_request_seconds_count{service="intake",operation="intent.submit",interface="http",status="201"}', values: 0+90x80 }

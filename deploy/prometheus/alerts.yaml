@@ -1,4 +1,4 @@
-# What wakes somebody. Few, and each says what to do; everything else is on the board.
+# A small set of alerts, each with a recommended action. Everything else is on the dashboard.
 groups:
   - name: control-plane
     rules:
@@ -7,53 +7,61 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          action: "Look whether it runs. Others take over what it held within 20 s; with none left of its kind, executions stand still, and go on when it is back."
+          summary: "{{ $labels.instance }} is not responding"
+          action: >-
+            Check that the process is running. Other instances take over its work within 20 s. If no instance of the
+            service is left, executions pause and resume when it returns.
 
       - alert: ControlPlaneNotReady
         expr: control_plane_ready == 0
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.service }} cannot do its work"
-          action: "GET /readyz of {{ $labels.instance }} says why."
+          summary: "{{ $labels.service }} is not ready"
+          action: "GET /readyz on {{ $labels.instance }} reports the reason."
 
       - alert: ControlPlaneIncident
         expr: increase(control_plane_incidents_raised_total[10m]) > 0
         labels: { severity: ticket }
         annotations:
           summary: "An incident was raised: {{ $labels.code }}"
-          action: "It is an event of the log, with what it is about and why. LOG_FORKED and AGGREGATE_CORRUPT mean that something other than the control plane wrote to the log, or that the broker lost some of it."
+          action: >-
+            The incident is an event in the log that records its subject and cause. LOG_FORKED and AGGREGATE_CORRUPT
+            mean that something other than the control plane wrote to the log, or that the broker lost part of it.
 
       - alert: ControlPlaneRestarting
         expr: changes(process_start_time_seconds{job="control-plane"}[30m]) > 2
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} has started {{ $value }} times in half an hour"
-          action: "It ends by itself: the last lines of its log say why."
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times in 30 minutes"
+          action: "The process keeps exiting. Check the last lines of its log for the reason."
 
       - alert: ControlPlaneLogPutBack
         expr: increase(control_plane_troubles_total{trouble="fatal"}[15m]) > 0
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.service }} ended, because the log is not as far as it was"
-          action: "The broker was put back to an earlier state, or lost what it had acknowledged. Hold the log against the last checkpoint: `controlplane evidence checkpoint --keep <file>`."
+          summary: "{{ $labels.service }} exited because the event log was rolled back"
+          action: >-
+            The broker was restored to an earlier state, or lost acknowledged writes. Verify the log against the last
+            checkpoint: `controlplane evidence checkpoint --keep <file>`.
 
       - alert: ControlPlaneStuck
         expr: increase(control_plane_troubles_total{trouble=~"stuck|newer"}[5m]) > 0
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.service }} puts messages off: {{ $labels.trouble }}"
-          action: "stuck: the broker refuses, its log and the service's say what (space, permissions). newer: an event needs a newer version of {{ $labels.service }}."
+          summary: "{{ $labels.service }} is postponing messages: {{ $labels.trouble }}"
+          action: >-
+            stuck: the broker is rejecting requests. Check the broker and service logs for the cause (space,
+            permissions). newer: an event requires a newer version of {{ $labels.service }}.
 
       - alert: ControlPlaneAppendsUnanswered
         expr: rate(control_plane_append_seconds_count{outcome=~"unknown|refused"}[5m]) > 0
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "The broker does not store what {{ $labels.service }} appends"
-          action: "Look at the broker: its leader, its disk, its limits. Nothing is lost meanwhile; nothing moves either."
+          summary: "The broker is not storing events appended by {{ $labels.service }}"
+          action: "Check the broker's leader, disk and limits. No data is lost in the meantime, but nothing progresses."
 
       - alert: ControlPlaneExecutionsFail
         expr: >-
@@ -61,23 +69,25 @@ groups:
           > 0.1 * sum(increase(control_plane_events_total{event=~"execution.completed|execution.failed"}[15m]))
         labels: { severity: ticket }
         annotations:
-          summary: "More than a tenth of the executions fail"
-          action: "`controlplane execution list --status failed` says which, and why. A step that may have been done is tried again only with `execution retry --confirm`."
+          summary: "More than 10% of executions are failing"
+          action: >-
+            `controlplane execution list --status failed` lists them with the reasons. Retrying a step with an unknown
+            outcome requires `execution retry --confirm`.
 
       - alert: ControlPlaneWorkerAway
         expr: sum(increase(control_plane_calls_without_worker_total[1m])) > 0
         for: 3m
         labels: { severity: page }
         annotations:
-          summary: "Steps wait for a missing worker or an unreachable tool, and fail within 15 minutes"
+          summary: "Steps are waiting for a missing worker or an unreachable tool, and will fail within 15 minutes"
           action: "`controlplane doctor` lists the skills without a worker, and `controlplane execution get` shows what a step waits for. Start the worker or the tool, and the steps resume automatically."
 
       - alert: ControlPlaneApprovalsExpire
         expr: sum(increase(control_plane_executions_failed_total{code="APPROVAL_EXPIRED"}[1h])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "Executions failed because nobody voted in time"
-          action: "`controlplane approvals` shows what waits; `execution retry` asks for the vote again."
+          summary: "Executions failed because their approvals expired"
+          action: "`controlplane approvals` lists pending approvals. `execution retry` requests approval again."
 
       - alert: ControlPlaneNoticesNotTaken
         expr: >-
@@ -86,32 +96,38 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "The destination {{ $labels.destination }} takes no notices"
-          action: "`controlplane notice list` says why. Its notices are kept for at least a day and sent again; meanwhile `controlplane approvals` shows what waits."
+          summary: "Notifications to {{ $labels.destination }} are failing"
+          action: >-
+            `controlplane notice list` shows the reason. Notifications are kept for at least a day and retried. In the
+            meantime, `controlplane approvals` lists pending approvals.
 
       - alert: ControlPlaneBehind
         expr: sum by (service, consumer) (max by (service, consumer, stream) (control_plane_consumer_pending)) > 5000
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.service }} is behind what it consumes ({{ $labels.consumer }})"
-          action: "Start another instance, or look what it waits for."
+          summary: "{{ $labels.service }} has a consumer backlog ({{ $labels.consumer }})"
+          action: "Start another instance, or check what the service is waiting for."
 
       - alert: ControlPlaneReadModelBehind
         expr: histogram_quantile(0.99, sum by (le) (rate(control_plane_projection_delay_seconds_bucket[5m]))) > 30
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "Lists and feeds are more than half a minute behind the log"
-          action: "Single executions are read from the log and are right. A read model that is being rebuilt catches up; otherwise look at the projector's disk."
+          summary: "Lists and feeds are lagging more than 30 s behind the log"
+          action: >-
+            Individual executions are read from the log and are still correct. A read model that is being rebuilt
+            catches up automatically. Otherwise, check the projector's disk.
 
       - alert: ControlPlaneNotArchived
         expr: control_plane_archive_failing == 1
         for: 30m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} cannot archive what has left the live window"
-          action: "Its log says which stream, and why. Nothing is purged meanwhile: the streams of the log grow, and everything else goes on."
+          summary: "{{ $labels.instance }} cannot archive events older than the live window"
+          action: >-
+            Check the process's log for the stream and the reason. Nothing is purged in the meantime, so the event
+            streams grow. Everything else continues to work.
 
       - alert: ControlPlaneStoreHalfFull
         expr: >-
@@ -121,23 +137,27 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The broker's store is more than half full{{ with $labels.server }} on {{ . }}{{ end }}"
-          action: "Give the broker more room before it refuses appends. What is archived is compressed and stays; only what is live becomes less, with a shorter live window."
+          action: >-
+            Add storage before the broker starts rejecting appends. Archived events are compressed and kept. A shorter
+            live window reduces only the space used by live events.
 
       - alert: ControlPlaneBrokerServerOff
         expr: control_plane_broker_server_stores == 0
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "The broker's server {{ $labels.server }} stores nothing"
-          action: "Its disk is full, JetStream is off there, or the others do not reach it: its log says which. With one more server gone, nothing can be stored. After room was made on a full disk, start it again."
+          summary: "Broker server {{ $labels.server }} is not storing data"
+          action: >-
+            Its disk is full, JetStream is disabled on it, or the other servers cannot reach it. Check its log for the
+            cause. If one more server fails, nothing can be stored. After freeing space on a full disk, restart it.
 
       - alert: ControlPlaneCannotTellWhoAsks
         expr: sum by (service) (rate(control_plane_requests_turned_away_total{reason="failed"}[5m])) > 0
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.service }} turns callers away because it cannot tell who they are"
-          action: "An identity provider's keys cannot be had: its log says whose, and why."
+          summary: "{{ $labels.service }} is rejecting callers because it cannot authenticate them"
+          action: "An identity provider's keys cannot be fetched. Check the service's log for the provider and reason."
 
       - alert: ControlPlaneErrors
         expr: >-
@@ -146,5 +166,5 @@ groups:
         for: 10m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.service }} answers with errors of its own"
-          action: "Its log says which; 503 is a broker that does not answer."
+          summary: "{{ $labels.service }} is returning server errors"
+          action: "Check the service's log for the errors. A 503 means that the broker is not responding."

@@ -1,4 +1,4 @@
-# An example to start from: one job for all five services, whatever machine they are on.
+# An example configuration: one job for all five services, on any number of machines.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -8,9 +8,9 @@ rule_files:
 
 scrape_configs:
   - job_name: control-plane
-    # `controlplane up` writes where its services are into this file.
+    # `controlplane up` writes the addresses of its services to this file.
     file_sd_configs:
       - files: [".control-plane/run/prometheus.json"]
-    # Elsewhere, each service is where its CONTROL_PLANE_LISTEN says:
+    # In other deployments, use each service's CONTROL_PLANE_LISTEN address:
     # static_configs:
     #   - targets: ["intake:8080", "planner:8080", "verifier:8080", "executor:8080", "projector:8080"]
