@@ -1,6 +1,6 @@
-# One address for commands, queries and the browser console, as a route of the Kubernetes Gateway API: queries are the
-# projector's by whatever method they are asked, and what else is posted is intake's. The more
-# specific match wins. Health and metrics have no route, so they stay inside.
+# A single address for commands, queries and the browser console, as a Kubernetes Gateway API route. Queries go to the
+# projector regardless of HTTP method. All other POST requests go to intake. The most specific match wins. Health and
+# metrics endpoints have no route, so they stay internal.
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata:
@@ -177,13 +177,13 @@ spec:
         - path:
             type: PathPrefix
             value: /v1
-      # A live feed lasts as long as what it shows.
+      # A live feed stays open for as long as its subject is active.
       timeouts:
         request: 0s
       backendRefs:
         - name: projector
           port: 8080
-    # Agents, where `controlplane mcp` runs. A call may wait for its outcome.
+    # MCP requests from agents, if `controlplane mcp` is running. A call may block until its outcome is known.
     - matches:
         - path:
             type: Exact

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Packs the Helm chart into one file, as `helm package` does, with the version of this project."""
+"""Packages the Helm chart into an archive, like `helm package`, with this project's version."""
 
 import io
 import re
@@ -19,7 +19,7 @@ def build(out: Path) -> Path:
     target = out / f"{NAME}-{version}.tgz"
     with tarfile.open(target, "w:gz") as archive:
         for file in sorted(path for path in CHART.rglob("*") if path.is_file()):
-            # A link leads out of the chart, so the file that it names is packed.
+            # A symbolic link points outside the chart, so package its target.
             text = file.read_text()
             if file.name == "Chart.yaml":
                 text = re.sub(r"^(version|appVersion): .*$", rf"\1: {version}", text, flags=re.MULTILINE)
@@ -30,7 +30,7 @@ def build(out: Path) -> Path:
 
 
 def main() -> int:
-    given = payload.options("Packs the Helm chart into one file.", "chart", binary=False)
+    given = payload.options("Packages the Helm chart into an archive.", "chart", binary=False)
     try:
         print(build(given.out.resolve()))
     except payload.Refused as refused:

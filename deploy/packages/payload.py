@@ -1,4 +1,4 @@
-"""What every package carries: the binary, its version, and the least system that runs it."""
+"""The contents common to all packages: the binary, its version, and its minimum system requirements."""
 
 import argparse
 import os
@@ -13,16 +13,16 @@ HERE = Path(__file__).resolve().parent
 DEPLOY = HERE.parent
 PROJECT = DEPLOY.parent
 SUMMARY = "the governance layer for agentic execution"
-# By the machine's name: Debian's name, and the one of container images.
+# Maps the machine architecture to the name used by Debian and container images.
 MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 class Refused(Exception):
-    """A package cannot be built, and what a person can do about it."""
+    """A package cannot be built. The message explains how to fix it."""
 
 
 def options(what: str, result: str = "", *, binary: bool = True) -> argparse.Namespace:
-    """The arguments of a builder: the binary that it carries, and where its result goes."""
+    """Parses a builder's arguments: the binary to package and the output location."""
     parser = argparse.ArgumentParser(description=what)
     if binary:
         parser.add_argument(
@@ -30,7 +30,7 @@ def options(what: str, result: str = "", *, binary: bool = True) -> argparse.Nam
             type=Path,
             default=PROJECT / "target" / "dist" / "controlplane",
             metavar="FILE",
-            help="the command to carry (default: target/dist/controlplane)",
+            help="the binary to package (default: target/dist/controlplane)",
         )
     if result:
         parser.add_argument(
@@ -44,13 +44,13 @@ def options(what: str, result: str = "", *, binary: bool = True) -> argparse.Nam
 
 
 def checked(binary: Path) -> Path:
-    """The binary, if it can run every service."""
+    """Returns the binary after checking that it can run every service."""
     binary = binary.resolve()
     if not binary.is_file():
-        raise Refused(f"`{binary}` is missing: run `cargo build --profile dist --bin controlplane`, or name another")
+        raise Refused(f"`{binary}` is missing: run `cargo build --profile dist --bin controlplane`, or specify another")
     run = subprocess.run([binary, "service", "--help"], capture_output=True, text=True, check=False)
     if run.returncode != 0:
-        raise Refused(f"`{binary}` does not know `service`: it is older than this package")
+        raise Refused(f"`{binary}` has no `service` command: it is older than this package")
     return binary
 
 
@@ -61,14 +61,14 @@ def version() -> str:
 
 
 def machine() -> str:
-    """The machine that this is, which is the one that the binary is for."""
+    """Returns this machine's architecture, which is also the binary's."""
     if platform.system() != "Linux" or platform.machine() not in MACHINES:
-        raise Refused(f"packages are for Linux on {' and '.join(MACHINES)}, and are built on what they are for")
+        raise Refused(f"packages must be built on the target platform: Linux on {' or '.join(MACHINES)}")
     return platform.machine()
 
 
 def glibc(binary: Path) -> tuple[int, int]:
-    """The oldest C library that has every symbol that the binary asks for."""
+    """Returns the oldest glibc version that provides every symbol the binary needs."""
     run = subprocess.run(["readelf", "--version-info", "--wide", binary], capture_output=True, text=True, check=True)
     found = {(int(major), int(minor)) for major, minor in re.findall(r"Name: GLIBC_(\d+)\.(\d+)", run.stdout)}
     if not found:
@@ -84,15 +84,15 @@ def nats_server_version() -> str:
 
 
 def nats_server() -> Path:
-    """The pinned nats-server, obtained if need be."""
+    """Returns the pinned nats-server, downloading it if necessary."""
     run = subprocess.run([sys.executable, DEPLOY / "get-nats-server"], stdout=subprocess.PIPE, text=True, check=False)
     if run.returncode != 0:
-        raise Refused("nats-server cannot be obtained")
+        raise Refused("cannot download nats-server")
     return Path(run.stdout.strip())
 
 
 def epoch() -> int:
-    """The time that files in packages have: that of the last commit, so that a build can be repeated."""
+    """Returns the timestamp for packaged files. Using the last commit's time makes builds reproducible."""
     given = os.environ.get("SOURCE_DATE_EPOCH")
     if given:
         return int(given)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Builds two Debian packages: `control-plane`, and a `nats-server` that is new enough for it.
+"""Builds two Debian packages: `control-plane`, and a sufficiently recent `nats-server`.
 
-It needs debhelper. The packages are for the Debian release that they are built on, and for newer ones.
+Requires debhelper. The packages work on the Debian release that they are built on, and on newer ones.
 """
 
 import os
@@ -26,7 +26,7 @@ def changelog(version: str, email: str) -> str:
     )
 
 
-# The names of the files in which shells look for completions.
+# The file name under which each shell looks up completions.
 COMPLETIONS = {"bash": "controlplane", "fish": "controlplane.fish", "zsh": "_controlplane"}
 
 
@@ -35,7 +35,7 @@ def said(binary: Path, *words: str) -> str:
 
 
 def manual(binary: Path) -> str:
-    """A manual page with what `--help` says. A backslash, and a dot at the start of a line, are commands there."""
+    """Builds a man page from the `--help` output. Backslashes and leading dots are commands in that format."""
     text = said(binary, "--help").replace("\\", "\\e")
     lines = "\n".join(f"\\&{line}" if line.startswith((".", "'")) else line for line in text.splitlines())
     return (
@@ -47,7 +47,7 @@ def manual(binary: Path) -> str:
 def build(binary: Path, out: Path) -> list[Path]:
     if not shutil.which("dh"):
         raise payload.Refused("debhelper is missing: `apt-get install debhelper`")
-    # Who builds the packages answers for them.
+    # The person who builds the packages is their maintainer.
     email = os.environ.get("DEBEMAIL", "nobody@control-plane.invalid")
     out.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory() as scratch:

@@ -1,4 +1,4 @@
-# How many processes of each service run. Two of each survive the loss of a node.
+# The number of replicas of each service. With two of each, the control plane survives the loss of a node.
 replicas:
   intake: 2
   planner: 2
@@ -9,27 +9,27 @@ replicas:
 
 image:
   repository: control-plane/services
-  # The version of the chart's application where this is empty.
+  # Defaults to the chart's appVersion if empty.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
 broker:
-  # Whether this chart runs the broker: three servers of nats-server. Otherwise `url` names another one.
+  # Whether this chart runs the broker, as three nats-server pods. Otherwise, set `url` to an external broker.
   enabled: true
   url: ""
-  # A secret with a file for each user, such as `intake.password`. Where the chart runs the broker, the secret
-  # has `nats-server.conf` too. `controlplane broker-config` writes all of them.
+  # A secret with one file per user, such as `intake.password`. If the chart runs the broker, the secret must also
+  # contain `nats-server.conf`. `controlplane broker-config` generates all of these files.
   secret: control-plane-broker
-  # A secret with `tls.crt`, `tls.key` and `ca.crt` for the servers of this chart. Of another broker's
-  # authority, `ca.crt` is enough.
+  # A secret with `tls.crt`, `tls.key` and `ca.crt` for this chart's broker servers. For an external broker, only the
+  # `ca.crt` of its certificate authority is needed.
   tlsSecret: ""
   # The domain of the servers, which their certificate must cover: `<release>-broker.<namespace>.svc` by default.
   domain: ""
   servers: 3
   image: nats:2.15.1-alpine
   durability: disk
-  # Into how many streams executions are spread. It is fixed when the log is made.
+  # The number of streams that executions are distributed across. It cannot change after the log is created.
   streams: 1
   storage:
     size: 50Gi
@@ -38,51 +38,51 @@ broker:
     requests: { cpu: 500m, memory: 1Gi }
     limits: { memory: 3Gi }
 
-# Of intake and projector: a secret of type kubernetes.io/tls. With it, they speak HTTPS alone.
+# A secret of type kubernetes.io/tls for intake and the projector. If it is set, they serve only HTTPS.
 tls:
   secret: ""
-  # Without a certificate, tokens can be read on the way. Say `allow` where something else encrypts, such as a
-  # service mesh.
+  # Without a certificate, tokens can be read in transit. Set this to `allow` if another layer, such as a service mesh,
+  # encrypts the traffic.
   plaintext: ""
 
 access:
-  # A secret with `principals.json`, as `controlplane user add` writes it.
+  # A secret with `principals.json`, as written by `controlplane user add`.
   principalsSecret: ""
-  # What schemas/configuration/identity-providers.json describes.
+  # Identity providers, in the format of schemas/configuration/identity-providers.json.
   identityProviders: {}
-  # A secret with `sessions.key`, which seals the sessions of browsers. What else it holds, such as the secret of a
-  # client for `signIn`, is at /run/sessions.
+  # A secret with `sessions.key`, which seals browser sessions. Its other entries, such as a client secret for `signIn`,
+  # are mounted at /run/sessions.
   sessionsSecret: ""
 
-# Who can be told that something waits: shared/docs/guides/notifications.md.
+# Notification destinations. See shared/docs/guides/notifications.md.
 notices:
-  # A secret with `destinations.json` and the files that it names. Without it, no notifier runs.
+  # A secret with `destinations.json` and the files that it references. If it is not set, no notifier runs.
   secret: ""
-  # Where people reach the console, for the links in notices.
+  # The public URL of the console, used for links in notifications.
   consoleUrl: ""
 
-# Agents may call what is installed: shared/docs/guides/agents.md.
+# The MCP server, which lets agents call installed actions. See shared/docs/guides/agents.md.
 mcp:
   enabled: false
   replicas: 2
-  # The address of the control plane, for agents and for this server too: `https://control-plane.example.com`.
+  # The control plane address used by both agents and this server, such as `https://control-plane.example.com`.
   url: ""
-  # Identity providers, by address, that agents get their tokens from.
+  # The URLs of the identity providers that issue tokens to agents.
   identityProviders: []
 
-# One address for commands and queries, by the Gateway API. Where `tls.secret` is set, the gateway needs a
-# BackendTLSPolicy for intake and projector.
+# A single address for commands and queries, through the Gateway API. If `tls.secret` is set, the gateway needs a
+# BackendTLSPolicy for intake and the projector.
 route:
   enabled: false
   hostnames: []
   parentRefs: []
 
-# The read model of each projector.
+# Storage for each projector's read model.
 storage:
   size: 10Gi
   className: ""
 
-# More settings of all services, by name; `controlplane service intake --help` lists them. `HTTPS_PROXY`,
+# Additional settings for all services, by name. `controlplane service intake --help` lists them. `HTTPS_PROXY`,
 # `HTTP_PROXY` and `NO_PROXY` also apply to the MCP server. Allow the proxy in `networkPolicy.egress`.
 settings: {}
 
@@ -102,8 +102,8 @@ probes:
   readiness: { periodSeconds: 2, failureThreshold: 1, timeoutSeconds: 2 }
   liveness: { periodSeconds: 10, failureThreshold: 6, timeoutSeconds: 2 }
 
-# Services answer for 5 s more after they are told to stop, while their probe says that they are not ready. So
-# they need no hook; one that sleeps gives slower load balancers more time. `sleep` needs Kubernetes 1.30.
+# After SIGTERM, services keep responding for 5 s while their readiness probe fails, so they need no hook. A hook that
+# sleeps gives slower load balancers more time. `sleep` requires Kubernetes 1.30.
 preStop: {}
 terminationGracePeriodSeconds: 30
 
@@ -113,11 +113,11 @@ disruptionBudget:
 
 networkPolicy:
   enabled: true
-  # Who may ask intake and projector, beside pods of this namespace: peers as a NetworkPolicy has them.
+  # NetworkPolicy peers that may connect to intake and the projector, in addition to pods in this namespace.
   callers: []
   # Workers and bridges in other namespaces that may connect to the broker, as NetworkPolicy peers.
   workers: []
-  # Where services may connect to, beside the broker, names and identity providers: rules of egress.
+  # Egress rules for destinations that services may connect to, in addition to the broker, DNS and identity providers.
   egress: []
 
 podAnnotations: {}

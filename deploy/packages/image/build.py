@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Builds the container images `control-plane/services` and `control-plane/demo` around a binary that is there.
+"""Builds the container images `control-plane/services` and `control-plane/demo` from an existing binary.
 
-It uses buildah, podman or docker, whichever it finds first. Without a binary, `docker compose build` compiles one.
+Uses buildah, podman or docker, whichever is found first. If you have no binary, `docker compose build` compiles one.
 """
 
 import shutil
@@ -20,8 +20,8 @@ FILE = HERE / "Containerfile"
 
 
 def tool() -> list[str]:
-    """The command that builds images, up to its arguments."""
-    # Docker finds the file of what to leave out by its name.
+    """Returns the image build command, without its arguments."""
+    # Docker finds the ignore file by its name.
     ignore = ["--ignorefile", str(FILE.with_name("Containerfile.dockerignore"))]
     for name, words in {
         "buildah": ["build", "--format=docker", *ignore],
@@ -37,7 +37,7 @@ def tool() -> list[str]:
 def build(binary: Path) -> None:
     command = tool()
     with tempfile.TemporaryDirectory() as scratch:
-        # This directory stands for the stage that compiles.
+        # This directory replaces the compile stage.
         built = Path(scratch) / "built"
         built.mkdir()
         shutil.copy(binary, built / "controlplane")
@@ -48,12 +48,12 @@ def build(binary: Path) -> None:
                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
             )  # fmt: skip
             if run.returncode != 0:
-                raise payload.Refused(f"`{target}` cannot be built:\n{run.stdout}")
+                raise payload.Refused(f"cannot build `{target}`:\n{run.stdout}")
             print(f"control-plane/{target}:{payload.version()}")
 
 
 def main() -> int:
-    given = payload.options("Builds the container images around a binary that is there.")
+    given = payload.options("Builds the container images from an existing binary.")
     try:
         build(payload.checked(given.binary))
     except payload.Refused as refused:

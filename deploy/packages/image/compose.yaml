@@ -1,8 +1,8 @@
-# A control plane on one machine, each service in a container of its own: `docker compose up`.
-# Then `docker compose exec worker controlplane skill actions` tells what may be asked for, and so on.
+# A control plane on one machine, with each service in its own container. Start it with `docker compose up`. Then run
+# commands such as `docker compose exec worker controlplane skill actions`, which lists the available actions.
 #
-# It is for trying things out. All containers read one folder of secrets here; in production each service
-# gets its own password, connections are encrypted, and three brokers hold the log.
+# This setup is for evaluation. All containers read the same secrets directory. In production, each service has its own
+# password, connections are encrypted, and three brokers store the log.
 name: control-plane
 
 x-base: &base
@@ -25,7 +25,7 @@ x-demo: &demo
 x-environment: &environment
   CONTROL_PLANE_NATS_URL: nats://broker:4222
   CONTROL_PLANE_DURABILITY: disk
-  # Nothing but the two ports below leaves the network of these containers.
+  # Only the two ports below are exposed outside the container network.
   CONTROL_PLANE_PLAINTEXT: allow
 
 x-service: &service
@@ -33,7 +33,7 @@ x-service: &service
   depends_on:
     log: { condition: service_completed_successfully }
   volumes: ["secrets:/secrets:ro"]
-  # Longer than a service takes to finish what it has begun.
+  # Longer than a service needs to finish its in-flight work.
   stop_grace_period: 30s
 
 services:
@@ -127,8 +127,8 @@ services:
     tmpfs: [/tmp]
     volumes: ["./ingress.sh:/ingress/ingress.sh:ro", "../../ingress/nginx.conf:/ingress/routes.conf:ro"]
 
-  # `docker compose --profile notices up` starts it too, with `destinations.json` and its secrets in the folder
-  # `notices` beside this file.
+  # To start the notifier too, run `docker compose --profile notices up`. Put `destinations.json` and its secrets in the
+  # `notices` directory next to this file.
   notifier:
     <<: *service
     profiles: [notices]
@@ -154,7 +154,7 @@ services:
 
   worker:
     <<: [*base, *demo]
-    # The worker takes its password from the environment, where arguments would show it to others.
+    # The worker reads its password from the environment, because arguments are visible to other users.
     entrypoint: [sh, -c, "CP_NATS_PASSWORD=$$(cat /secrets/passwords/worker.password) exec python3 worker.py"]
     depends_on:
       log: { condition: service_completed_successfully }

@@ -1,6 +1,6 @@
-"""Prepares what compose.yaml starts: users of the broker and of the API, then a policy and skills.
+"""Prepares the stack that compose.yaml starts: broker users and API users, then a policy and skills.
 
-Running it again changes nothing that is there, so every start of the stack may do so.
+The script leaves existing state unchanged, so it can run on every start of the stack.
 """
 
 import json
@@ -20,12 +20,12 @@ PEOPLE = ("submitter", "approver", "admin")
 def controlplane(*words: str) -> str:
     run = subprocess.run(["controlplane", *words], stdout=subprocess.PIPE, text=True, check=False)
     if run.returncode != 0:
-        sys.exit(f"`controlplane {words[0]}` ended with {run.returncode}")
+        sys.exit(f"`controlplane {words[0]}` exited with code {run.returncode}")
     return run.stdout
 
 
 def write(file: Path, text: str) -> None:
-    """Writes a file whole or not at all."""
+    """Writes a file atomically."""
     part = file.with_suffix(".part")
     part.write_text(text)
     part.replace(file)
@@ -36,7 +36,7 @@ def manifests() -> list[tuple[Path, dict[str, Any]]]:
 
 
 def users() -> None:
-    """The broker's users, and three people with their tokens."""
+    """Creates the broker users, and three API users with their tokens."""
     os.umask(0o077)
     principals, context = SECRETS / "principals.json", SECRETS / "context.json"
     if not context.exists():
@@ -75,7 +75,8 @@ def users() -> None:
 
 
 def skills() -> None:
-    """The default policy, which trusts the keys beside the context, and the worker's skills, signed with one."""
+    """Sets up the default policy, which trusts the keys next to the context, and the skills, signed with one of them.
+    """
     keys = SECRETS / "keys"
     keys.mkdir(exist_ok=True)
     for publisher in {manifest["publisher"]["id"] for _, manifest in manifests()}:

@@ -40,7 +40,7 @@ because TLS clients reject a wildcard certificate for a single-label domain.
 {{- end -}}
 {{ join "," $urls }}
 {{- else -}}
-{{ required "broker.url names the broker where this chart runs none" .Values.broker.url }}
+{{ required "broker.url is required when this chart does not run the broker" .Values.broker.url }}
 {{- end }}
 {{- end }}
 

@@ -1,5 +1,5 @@
-# Makes the streams, or brings those of an earlier version up to date. A job is never changed, so each release
-# of the chart has its own.
+# Creates the streams, or upgrades those of an earlier version. Jobs are immutable, so each release of the chart has its
+# own.
 apiVersion: batch/v1
 kind: Job
 metadata:

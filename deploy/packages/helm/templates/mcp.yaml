@@ -1,5 +1,5 @@
 {{- if .Values.mcp.enabled }}
-{{- $url := required "mcp.url is the address of the control plane, as agents know it" .Values.mcp.url }}
+{{- $url := required "mcp.url is required: set it to the control plane address that agents use" .Values.mcp.url }}
 {{- $scheme := ternary "HTTPS" "HTTP" (not (empty .Values.tls.secret)) }}
 {{- $probe := dict "httpGet" (dict "path" "/.well-known/oauth-protected-resource" "port" "http" "scheme" $scheme) }}
 apiVersion: apps/v1
@@ -26,7 +26,7 @@ spec:
       {{- include "pod-place" . | nindent 6 }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A call may wait for its outcome.
+      # A call may block until its outcome is known.
       terminationGracePeriodSeconds: 60
       securityContext: {{ include "pod-security" . | nindent 8 }}
       containers:
@@ -55,7 +55,7 @@ spec:
             {{- end }}
             {{- end }}
           {{- if or .Values.preStop (include "has-sleep-hook" .) }}
-          # This server closes as soon as it is told to stop. Until then nobody may be sent to it any more.
+          # This server closes immediately on SIGTERM, so traffic must stop being routed to it before then.
           lifecycle:
             preStop: {{ .Values.preStop | default (dict "sleep" (dict "seconds" 5)) | toYaml | nindent 14 }}
           {{- end }}

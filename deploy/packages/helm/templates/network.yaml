@@ -1,5 +1,5 @@
 {{- if .Values.networkPolicy.enabled }}
-# Services talk to the broker, and to nobody else of this chart. Callers reach intake and projector alone.
+# Services connect to the broker and to no other pod in this chart. Callers can reach only intake and the projector.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -39,7 +39,7 @@ spec:
     {{- with .Values.networkPolicy.egress }}{{ toYaml . | nindent 4 }}{{ end }}
 {{- if .Values.notices.secret }}
 ---
-# The notifier alone reaches webhooks and servers for mail.
+# Only the notifier can reach webhooks and mail servers.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -58,7 +58,7 @@ spec:
 {{- end }}
 {{- if .Values.mcp.enabled }}
 ---
-# The server for agents reaches the control plane as they do.
+# The MCP server reaches the control plane the same way that agents do.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -86,7 +86,7 @@ spec:
       app.kubernetes.io/component: broker
   policyTypes: [Ingress, Egress]
   ingress:
-    # Services, and workers. Who may do what is decided by the broker's users.
+    # Services and workers. The broker's user permissions control what each may do.
     - from:
         - podSelector: {}
         {{- with .Values.networkPolicy.workers }}{{ toYaml . | nindent 8 }}{{ end }}

@@ -6,8 +6,8 @@ metadata:
   name: {{ include "name" . }}
   labels: {{ include "chart-labels" . | nindent 4 }}
 spec:
-  parentRefs: {{ required "route.parentRefs names the gateway" .Values.route.parentRefs | toYaml | nindent 4 }}
-  hostnames: {{ required "route.hostnames names the host that callers ask" .Values.route.hostnames | toYaml | nindent 4 }}
+  parentRefs: {{ required "set route.parentRefs to the gateway" .Values.route.parentRefs | toYaml | nindent 4 }}
+  hostnames: {{ required "set route.hostnames to the public host" .Values.route.hostnames | toYaml | nindent 4 }}
   rules:
     {{- range $route.spec.rules }}
     {{- if or $.Values.mcp.enabled (ne (first .backendRefs).name "mcp") }}

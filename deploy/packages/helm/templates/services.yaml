@@ -1,12 +1,14 @@
 {{- $asked := list "intake" "projector" }}
 {{- if not (or .Values.tls.secret (eq .Values.tls.plaintext "allow")) }}
-{{- fail "tokens would cross the network unencrypted: name a certificate in tls.secret, or set tls.plaintext to `allow` where something else encrypts" }}
+{{- fail (print "tokens would cross the network unencrypted: set tls.secret to a certificate, "
+  "or set tls.plaintext to `allow` if another layer encrypts the traffic") }}
 {{- end }}
 {{- if not (or .Values.broker.tlsSecret (not .Values.broker.enabled) (eq .Values.tls.plaintext "allow")) }}
-{{- fail "the broker's passwords would cross the network unencrypted: name its certificate in broker.tlsSecret, or set tls.plaintext to `allow` where something else encrypts" }}
+{{- fail (print "the broker's passwords would cross the network unencrypted: set broker.tlsSecret to its certificate, "
+  "or set tls.plaintext to `allow` if another layer encrypts the traffic") }}
 {{- end }}
 {{- if not (or .Values.access.principalsSecret .Values.access.identityProviders) }}
-{{- fail "nobody could ask for anything: set access.principalsSecret, access.identityProviders, or both" }}
+{{- fail "no caller could authenticate: set access.principalsSecret, access.identityProviders, or both" }}
 {{- end }}
 {{- if and (hasKey (.Values.preStop | default dict) "sleep") (not (include "has-sleep-hook" .)) }}
 {{- fail (printf "preStop.sleep needs Kubernetes 1.30, and the cluster runs %s: remove it" .Capabilities.KubeVersion.Version) }}
@@ -136,7 +138,7 @@ spec:
             - { name: notices, mountPath: /run/notices, readOnly: true }
             {{- end }}
       volumes:
-        # Each service gets its own password, and cannot read those of the others.
+        # Each service receives only its own password and cannot read the others.
         - name: broker
           secret:
             secretName: {{ $.Values.broker.secret }}
