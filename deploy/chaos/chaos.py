@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Real faults on real processes, and what became of every promise.
+"""Injects real faults into real processes and checks every guarantee.
 
-Starts brokers, two instances of each service, and workers, as an operator would; submits a mixed
-load; kills, pauses, cuts off, delays, fills and misdates them at instants drawn from a seed. Then
-faults stop, everything has to end, and the log, a ledger of real calls and what clients were
-answered are held against each other. Exit code 0: everything holds; 1: something does not; 2: it
-could not be done.
+Starts brokers, two instances of each service, and workers, as an operator would, and submits a mixed load. At times
+derived from a seed, it kills, pauses and partitions processes, delays their traffic, fills their disks and steps their
+clocks. The faults then stop, and every execution must finish. Finally it compares the log, a ledger of the actual
+calls, and the responses that clients received. Exit code 0: all checks passed; 1: a check failed; 2: the test could not
+run.
 """
 
 import argparse
@@ -37,17 +37,17 @@ from load import Load, Vote
 
 HERE = Path(__file__).resolve().parent
 
-# The short form: every kind of fault once, on a machine that does other things too.
+# The short run: each kind of fault once, on a machine that is also doing other work.
 SHORT = {"servers": 1, "minutes": 2.2, "load": 2.5, "ack_wait_ms": 3000, "gap": 5.0, "disk_mib": 768}
 LONG = {"servers": 1, "minutes": 30.0, "load": 3.0, "ack_wait_ms": 15_000, "gap": 9.0, "disk_mib": 1024}
 
-# The time that everything has to end after the last fault.
+# The time allowed for everything to finish after the last fault.
 QUIET_S = 90
-# An event this far in the future was dated by a stepped clock. If its execution has not ended after
-# `AHEAD_AFTER_S`, it waits for that instant.
+# An event this far in the future was timestamped by a stepped clock. If its execution has not finished after
+# `AHEAD_AFTER_S`, it is waiting for that timestamp.
 AHEAD_S = 300
 AHEAD_AFTER_S = 60
-# An execution that still waits for its client after this time has lost it.
+# An execution that is still waiting for its client after this time has been abandoned.
 LEFT_AFTER_S = 30
 OPEN_STATUSES = ("received", "awaiting_draft", "drafted", "compiled", "verified", "running",
                  "blocked", "paused", "stopping")  # fmt: skip
@@ -61,24 +61,24 @@ def arguments() -> argparse.Namespace:
     )  # fmt: skip
     add = parser.add_argument
     add("--servers", type=int, choices=(1, 3), help="brokers (default: 1)")
-    add("--minutes", type=float, metavar="M", help="of faults (default: 30)")
-    add("--seed", type=int, metavar="S", help="of load and faults (default: drawn)")
-    add("--load", type=float, metavar="R", help="submits a second (default: 3)")
-    add("--gap", type=float, metavar="S", help="seconds between two faults, on average (default: 9)")
-    add("--faults", metavar="A,B", help="only these kinds (default: all that this machine can do)")
-    add("--short", action="store_true", help="every kind once, in about four minutes in all")
-    add("--keep", type=Path, metavar="DIR", help="keep logs, ledger, answers and the exported log there")
-    add("--json", type=Path, metavar="FILE", help="write the report there")
+    add("--minutes", type=float, metavar="M", help="duration of the faults (default: 30)")
+    add("--seed", type=int, metavar="S", help="seed for the load and faults (default: random)")
+    add("--load", type=float, metavar="R", help="submissions per second (default: 3)")
+    add("--gap", type=float, metavar="S", help="average seconds between faults (default: 9)")
+    add("--faults", metavar="A,B", help="inject only these kinds (default: all that this machine supports)")
+    add("--short", action="store_true", help="inject each kind once; takes about four minutes")
+    add("--keep", type=Path, metavar="DIR", help="save logs, ledger, responses and the exported log in DIR")
+    add("--json", type=Path, metavar="FILE", help="write the report to FILE")
     add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
-        help="where the services are (default: target/debug)")  # fmt: skip
-    add("--nats-server", type=Path, metavar="FILE", help="default: as deploy/get-nats-server obtains it")
+        help="directory of the service binaries (default: target/debug)")  # fmt: skip
+    add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
     add("--ack-wait-ms", type=int, metavar="MS",
-        help="after which work is taken over (default: 15000, as in production)")  # fmt: skip
+        help="time after which work is taken over (default: 15000, as in production)")  # fmt: skip
     add("--durability", choices=("process", "disk"), default="process",
         help="whether brokers fsync what they acknowledge (default: %(default)s)")  # fmt: skip
-    add("--streams", type=int, default=1, metavar="N", help="streams of executions (default: %(default)s)")
+    add("--streams", type=int, default=1, metavar="N", help="execution streams (default: %(default)s)")
     add("--disk-mib", type=int, metavar="N", help="size of a broker's disk (default: 1024)")
-    add("--log", default="debug,async_nats=warn", metavar="FILTER", help="what services log")
+    add("--log", default="debug,async_nats=warn", metavar="FILTER", help="log filter for the services")
     options = parser.parse_args()
     for name, value in (SHORT if options.short else LONG).items():
         if getattr(options, name) is None:
@@ -90,7 +90,7 @@ def arguments() -> argparse.Namespace:
 
 
 def chosen(options: argparse.Namespace, impossible: dict[str, str], chronicle: Chronicle) -> list[str]:
-    """The kinds of faults to inject. A kind that was asked for by name must be possible on this machine."""
+    """Returns the kinds of faults to inject. A kind requested by name must be supported on this machine."""
     known = faults.kinds()
     if options.faults is None:
         for name, reason in impossible.items():
@@ -99,14 +99,14 @@ def chosen(options: argparse.Namespace, impossible: dict[str, str], chronicle: C
     asked: list[str] = options.faults.split(",")
     for name in asked:
         if name not in known:
-            raise networks.Impossible(f"no fault is called `{name}`: use {', '.join(known)}")
+            raise networks.Impossible(f"unknown fault `{name}`: use {', '.join(known)}")
         if name in impossible:
             raise networks.Impossible(f"{name}: {impossible[name]}")
     return asked
 
 
 class Run:
-    """A run, with everything that must be cleaned up however it ends."""
+    """A run, with everything that must be cleaned up regardless of how it ends."""
 
     fleet: fleets.Fleet
     relay: networks.Relay
@@ -179,21 +179,20 @@ class Run:
         self.calm_at = time.time()
 
     def crashed(self, failure: threading.ExceptHookArgs) -> None:
-        """Records a crash in a thread of this script, because whatever that thread should have
-        checked is unchecked."""
+        """Records a crash in one of this script's threads, because that thread's checks did not run."""
         name = failure.thread.name if failure.thread else "a thread"
         self.crashes.append(f"{name}: {failure.exc_type.__name__}: {failure.exc_value}")
         threading.__excepthook__(failure)
 
     def calm(self) -> None:
-        """Waits after the last fault until every service is back and every execution has ended."""
-        self.chronicle.tell("calm", "no more faults; open approvals are voted on, everything has to end")
+        """After the last fault, waits until every service has recovered and every execution has finished."""
+        self.chronicle.tell("calm", "faults stopped; voting on pending approvals, and everything must finish")
         for process in self.fleet.of_role(*fleets.SERVICES):
             try:
                 self.fleet.until(partial(self.fleet.is_ready, process), f"{process.name} to be ready")
             except networks.Impossible as reason:
                 self.absent.append(str(reason))
-        ready = "every service is ready" if not self.absent else f"{len(self.absent)} did not come back"
+        ready = "every service is ready" if not self.absent else f"{len(self.absent)} did not recover"
         self.chronicle.tell("calm", f"{ready}, {time.time() - self.calm_at:.1f} s after the last fault")
         self.standing.end()
         deadline = self.calm_at + QUIET_S
@@ -208,12 +207,12 @@ class Run:
         self.ended_at = time.time()
         self.still_open, self.at_work = still_open, at_work
         left = "?" if still_open is None else len(still_open)
-        text = f"{left} open, {at_work} clients at work, {self.ended_at - self.calm_at:.1f} s after the last fault"
+        text = f"{left} open, {at_work} clients active, {self.ended_at - self.calm_at:.1f} s after the last fault"
         self.chronicle.tell("ended", text)
         self.load.finish()
 
     def open_executions(self) -> dict[str, dict[str, Any]] | None:
-        """Executions that have not ended, by id, or None if the read model does not answer."""
+        """Returns unfinished executions by ID, or None if the read model does not respond."""
         found: dict[str, dict[str, Any]] = {}
         for status in OPEN_STATUSES:
             answer = self.load.client.query("admin", f"/v1/executions?status={status}&limit=100", turn=0)
@@ -223,19 +222,19 @@ class Run:
         return found
 
     def settle(self, still_open: dict[str, dict[str, Any]]) -> None:
-        """Cancels executions that nobody continues, and executions that wait for an instant an hour away."""
+        """Cancels abandoned executions, and executions that are waiting for a timestamp an hour away."""
         for execution, item in still_open.items():
             if execution in self.cancelled:
                 continue
             is_ahead = history.instant(item["updatedAt"]) > time.time() + AHEAD_S
             if is_ahead and time.time() > self.calm_at + AHEAD_AFTER_S:
                 self.ahead.add(execution)
-                self.cancel(execution, "its last event is of the future")
+                self.cancel(execution, "its last event is dated in the future")
             elif item["status"] in ("verified", "awaiting_draft") and time.time() > self.calm_at + LEFT_AFTER_S:
-                # Its client had no answer, or was refused by a service with another time. The
-                # execution waits for days, as it should.
+                # Its client got no response, or was rejected by a service with a different clock. The execution would
+                # correctly wait for days.
                 self.left.add(execution)
-                self.cancel(execution, "nobody goes on with it")
+                self.cancel(execution, "its client abandoned it")
 
     def cancel(self, execution: str, why: str) -> None:
         body = {"executionId": execution, "cancelledBy": "admin", "reason": why}
@@ -244,7 +243,7 @@ class Run:
             self.chronicle.tell("cancelled", f"{execution}: {why}")
 
     def vote(self) -> None:
-        """Approves whatever waits for a vote, as a person who has looked at it."""
+        """Approves every pending approval, acting as an approver who has reviewed it."""
         client = self.load.client
         followed = self.load.book.feeds
         for item in client.query("approver", "/v1/approvals?limit=100", turn=0).body.get("items", []):
@@ -295,7 +294,7 @@ class Run:
         }
 
     def listed(self, turn: int) -> dict[str, dict[str, Any]]:
-        """Every execution, as one read model lists it."""
+        """Returns every execution, as listed by one read model."""
         rows: dict[str, dict[str, Any]] = {}
         page = 100
         while True:
@@ -318,7 +317,7 @@ def main() -> int:
     if options.keep:
         options.keep.mkdir(parents=True, exist_ok=True)
         if any(options.keep.iterdir()):
-            sys.exit(f"`{options.keep}` is not empty: name a new directory with `--keep`")
+            sys.exit(f"`{options.keep}` is not empty: specify a new directory with `--keep`")
     root = (options.keep or Path(tempfile.mkdtemp(prefix="control-plane-chaos-"))).resolve()
     run = Run(options, root)
     try:
@@ -330,7 +329,7 @@ def main() -> int:
         print(f"cannot: {reason}", file=sys.stderr)
         return 2
     except KeyboardInterrupt:
-        print("interrupted: putting everything away", file=sys.stderr)
+        print("interrupted: cleaning up", file=sys.stderr)
         return 2
     finally:
         signal.signal(signal.SIGINT, signal.SIG_IGN)

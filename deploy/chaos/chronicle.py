@@ -1,4 +1,4 @@
-"""A record of what happened when, printed as it happens and kept for the report."""
+"""A timeline of the run, printed live and kept for the report."""
 
 import sys
 import threading

@@ -1,5 +1,4 @@
-"""Commands and queries over HTTP, sent as a careful client sends them: with a deadline, to another
-instance next time, and again where that is safe."""
+"""Sends commands and queries over HTTP like a careful client: with a deadline, failover and safe retries."""
 
 import http.client
 import json
@@ -10,12 +9,12 @@ from fleet import HOSTS, Fleet
 from network import Address
 
 TIMEOUT_S = 8
-# A feed sends something at least this often.
+# A feed sends data at least this often.
 FEED_SILENCE_S = 20
 
 
 class Answer:
-    """An answer to a request. `status` is 0 if there was none."""
+    """A response to a request. `status` is 0 if there was none."""
 
     def __init__(self, status: int, body: dict[str, Any] | None = None, reason: str | None = None) -> None:
         self.status = status
@@ -32,7 +31,7 @@ class Answer:
 
     @property
     def may_do_better(self) -> bool:
-        """True if the outcome is unknown, or if the request could not be carried out now."""
+        """True if the outcome is unknown or the request failed with a transient error."""
         return self.status in (0, 429) or self.status >= 500
 
 
@@ -78,9 +77,9 @@ class Client:
     def feed(
         self, who: str, execution: str, after: str | None, turn: int
     ) -> Iterator[tuple[str | None, dict[str, Any]] | None]:
-        """Yields the events of an execution as they come, each with its id, until the connection ends.
+        """Yields an execution's events with their IDs as they arrive, until the connection closes.
 
-        The last item is None if the execution is over.
+        The last item is None if the execution has finished.
         """
         address = self.queries[turn % len(self.queries)]
         connection = http.client.HTTPConnection(*address, timeout=FEED_SILENCE_S)

@@ -1,4 +1,4 @@
-"""Small disks for a broker's store: one that can be filled and freed, and one that can lose power."""
+"""Small disks for a broker's store: one that can be filled and freed, and one that can simulate a power failure."""
 
 import errno
 import filecmp
@@ -10,7 +10,7 @@ from pathlib import Path
 from network import Impossible
 
 BALLAST_STEP_BYTES = 1 << 20
-# The source of a mount begins with this, followed by the process id of the run that it belongs to.
+# The prefix of a mount's source. It is followed by the process ID of the run that owns the mount.
 OWNER = "cpchaos-"
 
 
@@ -30,7 +30,7 @@ class Disk:
             raise Impossible(run.stderr.strip())
 
     def fill(self) -> None:
-        """Fills the disk until not even a byte fits."""
+        """Fills the disk completely."""
         with open(self.ballast, "ab", buffering=0) as ballast:
             step = BALLAST_STEP_BYTES
             while step:
@@ -54,7 +54,7 @@ class Disk:
 
 
 class CachedDisk:
-    """An ext4 file system in an image. The image has only what the kernel has written out, as a real disk does."""
+    """An ext4 file system in an image. Like a real disk, the image contains only what the kernel has flushed."""
 
     def __init__(self, path: Path, size_mib: int) -> None:
         self.path = path
@@ -67,9 +67,9 @@ class CachedDisk:
         must("sync", "--file-system", self.path)
 
     def lose_power(self) -> None:
-        """Drops everything that is only in the kernel's cache. No process may use the disk any more."""
+        """Discards everything that is only in the kernel's cache. No process may still be using the disk."""
         copy = self.image.with_suffix(".cut")
-        # The kernel may write during a copy. A copy that still equals the image is the state of one instant.
+        # The kernel may write during a copy. A copy that still equals the image is a consistent snapshot.
         while not (copy.exists() and filecmp.cmp(self.image, copy, shallow=False)):
             must("cp", "--sparse=always", self.image, copy)
         must("umount", self.path)
@@ -90,7 +90,7 @@ def must(*command: str | Path) -> None:
 
 
 def why_not() -> str | None:
-    """The reason why no small disk can be mounted here, or None if it can."""
+    """Returns the reason that a small disk cannot be mounted here, or None if it can."""
     if os.geteuid() != 0:
         return "mounting a small disk needs root"
     unmount_left_behind()
@@ -98,7 +98,7 @@ def why_not() -> str | None:
         try:
             Disk(Path(scratch) / "disk", 1).close()
         except (Impossible, OSError) as reason:
-            return f"no small disk can be mounted: {reason}"
+            return f"cannot mount a small disk: {reason}"
     return None
 
 

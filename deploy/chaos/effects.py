@@ -1,4 +1,4 @@
-"""Checks what workers were called with against what approvers saw and sent. It does not read the log."""
+"""Checks the calls that workers received against what approvers saw and sent. It does not read the log."""
 
 import time
 from collections import Counter, defaultdict
@@ -21,7 +21,7 @@ def judge(calls: Calls, book: Book) -> dict[str, list[str]]:
 
 
 def paid_as_approved(calls: Calls, book: Book) -> Iterator[str]:
-    """Each payment has exactly the inputs that an approver saw and approved, who did not write them."""
+    """Each payment has exactly the inputs that were seen and approved by an approver other than their author."""
     approved = defaultdict(list)
     for vote in book.votes:
         if (vote.execution, vote.step, vote.by) not in book.corrections:
@@ -46,7 +46,7 @@ def refunded_as_paid(calls: Calls) -> Iterator[str]:
 
 
 def coupons_in_budget(calls: Calls) -> Iterator[str]:
-    """Workers gave no more coupons in a month than policy allows."""
+    """Workers issued no more coupons in a month than policy allows."""
     coupons = [first for first, *_ in calls.values() if first["step"].startswith("coupon")]
     months = Counter(time.strftime("%Y-%m", time.gmtime(call["at"])) for call in coupons)
     if not 0 < months.total() <= COUPONS_MAX * len(months):

@@ -1,7 +1,7 @@
-"""The faults: what each does, what it needs, and when it comes.
+"""The faults: their effects, requirements and schedule.
 
-The whole schedule is drawn from the seed before anything runs. If the target of a fault is still
-hindered by another fault, the new one waits until that has ended.
+The whole schedule is derived from the seed before anything runs. If a fault's target is still disrupted by another
+fault, the new fault waits until that one has ended.
 """
 
 import heapq
@@ -20,20 +20,20 @@ from network import Loopback, Network, Relay
 
 CLOCK_STEP_MS = 3_600_000
 
-# These come twice in every round, because they cause takeovers.
+# These occur twice in every round, because they cause takeovers.
 TWICE = ("kill-executor", "pause-executor")
 
-# Factors of the mean time between two faults.
+# Multiples of the mean time between faults.
 GAP_SPREAD = (0.4, 1.6)
 
 
 class Fault:
-    """A kind of fault. `begin` starts it, and `end` stops it after the seconds that `lasts` draws."""
+    """A kind of fault. `begin` starts it, and `end` stops it after the random duration from `lasts`."""
 
-    # The duration: in seconds, or in `takeovers` as factors of the time after which work is taken over.
+    # The duration, either in seconds or, in `takeovers`, as multiples of the takeover timeout.
     seconds = (0.3, 5.0)
     takeovers: tuple[float, float] | None = None
-    # True if it hinders a broker. Only one may be hindered at a time, or three servers have no majority.
+    # True if it disrupts a broker. Only one may be disrupted at a time, or three servers lose their quorum.
     of_broker = False
 
     def __init__(self, fleet: Fleet, relay: Relay, rng: random.Random) -> None:
@@ -48,18 +48,18 @@ class Fault:
         return self.rng.uniform(*self.seconds)
 
     def target(self) -> str | None:
-        """The target, drawn in advance. None means that `choose` picks it when the fault begins."""
+        """Returns the target, chosen in advance. None means that `choose` picks it when the fault starts."""
         raise NotImplementedError
 
     def choose(self) -> str:
         raise NotImplementedError
 
     def hinders(self, target: str) -> list[str]:
-        """Names of the processes that it keeps from working."""
+        """Returns the names of the processes that the fault disrupts."""
         return [target]
 
     def begin(self, target: str) -> str | None:
-        """Returns what is worth telling about it, if anything."""
+        """Starts the fault and returns details to report, if any."""
         raise NotImplementedError
 
     def end(self, target: str) -> str | None:
@@ -67,7 +67,7 @@ class Fault:
 
 
 class Kill(Fault):
-    """kill -9, and a start some seconds later."""
+    """Sends SIGKILL, and restarts the process a few seconds later."""
 
     def __init__(self, role: str, *given: Any) -> None:
         super().__init__(*given)
@@ -88,7 +88,7 @@ class KillBroker(Kill):
 
 
 class Pause(Fault):
-    """SIGSTOP until its work was taken over, then SIGCONT."""
+    """Sends SIGSTOP, then SIGCONT after the process's work has been taken over."""
 
     takeovers = (1.3, 2.2)
 
@@ -103,7 +103,7 @@ class Pause(Fault):
 
 
 class PauseLeader(Pause):
-    """Pauses the broker that leads the stream of executions."""
+    """Pauses the broker that leads the execution stream."""
 
     of_broker = True
 
@@ -115,7 +115,7 @@ class PauseLeader(Pause):
 
 
 class Cut(Fault):
-    """Cuts the wire of a host. Nothing comes or goes, and no connection reports an error."""
+    """Disconnects a host's network link. No traffic passes, and no connection reports an error."""
 
     takeovers: tuple[float, float] | None = (0.3, 2.0)
 
@@ -134,7 +134,7 @@ class Cut(Fault):
 
 
 class CutBroker(Cut):
-    """Cuts the wire of a broker, which then reaches neither the services nor its peers."""
+    """Disconnects a broker's network link, so that it reaches neither the services nor its peers."""
 
     of_broker = True
 
@@ -146,8 +146,7 @@ class CutBroker(Cut):
 
 
 class Hole(Cut):
-    """Holds back everything between the services of a host and the brokers. Callers still reach the
-    services."""
+    """Blocks all traffic between a host's services and the brokers. Callers can still reach the services."""
 
     def begin(self, target: str) -> None:
         self.relay.set(source=target, hole=True)
@@ -157,8 +156,10 @@ class Hole(Cut):
 
 
 class Silence(Hole):
-    """Holds back everything from and to a host of workers until the broker has given them up. Other
-    workers must answer the calls that went there."""
+    """Blocks all traffic to and from a worker host until the broker drops its workers.
+
+    Other workers must handle the calls that were sent to that host.
+    """
 
     takeovers = None
     seconds = (10.0, 16.0)
@@ -171,8 +172,10 @@ class Silence(Hole):
 
 
 class Reconnection(Fault):
-    """Ends every connection between a host of services and the brokers. New connections work, but
-    requests and answers that were on their way are lost."""
+    """Closes every connection between a service host and the brokers.
+
+    New connections work, but in-flight requests and responses are lost.
+    """
 
     seconds = (0.1, 1.0)
 
@@ -190,7 +193,7 @@ class Reconnection(Fault):
 
 
 class WorkersReconnection(Reconnection):
-    """Ends every connection between a host of workers and the brokers."""
+    """Closes every connection between a worker host and the brokers."""
 
     def target(self) -> str:
         return self.rng.choice(sorted(set(WORKER_PLACES.values())))
@@ -200,7 +203,7 @@ class WorkersReconnection(Reconnection):
 
 
 class Delay(Cut):
-    """Delays everything between the services of a host and the brokers."""
+    """Delays all traffic between a host's services and the brokers."""
 
     takeovers = None
     seconds = (4.0, 12.0)
@@ -221,8 +224,11 @@ class Delay(Cut):
 
 
 class DiskFull(Fault):
-    """Fills a broker's disk to the last byte, then frees it. The broker keeps streams in their
-    write error until it is restarted, so the fault restarts it, as an operator would."""
+    """Fills a broker's disk completely, then frees it.
+
+    The broker's streams stay in their write error state until a restart, so the fault restarts the broker, as an
+    operator would.
+    """
 
     of_broker = True
     seconds = (2.0, 8.0)
@@ -238,11 +244,11 @@ class DiskFull(Fault):
         broker = self.fleet.processes[target]
         broker.down(signal.SIGTERM)
         broker.up()
-        return "freed, and the broker started again"
+        return "freed, and the broker restarted"
 
 
 class Clock(Fault):
-    """Steps the wall clock of one service, and sets it right later."""
+    """Steps one service's wall clock, and corrects it later."""
 
     takeovers = (0.5, 1.5)
 
@@ -261,7 +267,7 @@ class Clock(Fault):
 
 
 def kinds() -> dict[str, Callable[..., Fault]]:
-    """Functions that make the faults, by name and in the order of the help."""
+    """Returns the fault constructors by name, in the order shown in the help."""
     made = {f"kill-{service}": lambda *given, role=service: Kill(role, *given) for service in SERVICES}
     return {
         **made,
@@ -283,7 +289,7 @@ def kinds() -> dict[str, Callable[..., Fault]]:
 
 
 def impossible(network: Network, network_reason: str | None, binaries: Path) -> dict[str, str]:
-    """The kinds that this machine cannot do, each with the reason."""
+    """Returns the kinds that this machine does not support, each with the reason."""
     found = {}
     if isinstance(network, Loopback):
         for name in ("cut", "cut-broker"):
@@ -297,7 +303,7 @@ def impossible(network: Network, network_reason: str | None, binaries: Path) -> 
 
 
 class Schedule:
-    """The order and the times of the faults. Every kind comes at least once if there is time."""
+    """The order and timing of the faults. Each kind occurs at least once if time permits."""
 
     def __init__(self, names: list[str], fleet: Fleet, relay: Relay, seed: int, seconds: float, gap_s: float) -> None:
         rng = random.Random(f"{seed}/faults")
@@ -315,12 +321,12 @@ class Schedule:
             at += gap_s * rng.uniform(*GAP_SPREAD)
 
 
-# A fault that has begun: (end, number, name, fault, target, record).
+# An active fault: (end, number, name, fault, target, record).
 Opened = tuple[float, int, str, Fault, str, dict[str, Any]]
 
 
 class Storm:
-    """Carries out a schedule."""
+    """Runs a schedule."""
 
     def __init__(self, schedule: Schedule, fleet: Fleet, chronicle: Chronicle) -> None:
         self.schedule = schedule
@@ -345,16 +351,17 @@ class Storm:
         self.end_all()
 
     def is_hindered(self, fault: Fault, target: str) -> bool:
-        """True if an open fault hinders the same process, or if both faults hinder a broker. Three
-        brokers have a majority without one of them, but not without two."""
+        """True if an active fault disrupts the same process, or if both faults disrupt a broker.
+
+        Three brokers keep their quorum after losing one, but not after losing two.
+        """
         if fault.of_broker and any(opened[3].of_broker for opened in self.open):
             return True
         hindered = {process for opened in self.open for process in opened[5]["hinders"]}
         return bool(hindered & set(fault.hinders(target)))
 
     def pass_time(self, until: float) -> bool:
-        """Waits until the given time, and ends the faults that are over by then. Returns False if
-        the storm must stop."""
+        """Waits until the given time, ending faults as they expire. Returns False if the storm must stop."""
         while True:
             due = min(until, self.open[0][0]) if self.open else until
             if self.stop.wait(max(0, due - time.time())):

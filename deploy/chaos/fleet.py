@@ -1,5 +1,7 @@
-"""The processes of a run: brokers, two instances of each service, and workers. They are kept
-running as an init system would, and faults kill and pause them."""
+"""The processes of a run: brokers, two instances of each service, and workers.
+
+They are supervised as by an init system, while faults kill and pause them.
+"""
 
 import argparse
 import ctypes
@@ -28,13 +30,13 @@ SERVICES = ("intake", "planner", "verifier", "executor", "projector")
 HOSTS = ("a", "b")
 WORKSPACE = "demo"
 WORKERS = {"worker-1": "chaos-work", "worker-2": "chaos-work", "rude": "chaos-rude"}
-# The host of each worker. The two that share their calls are on different hosts, so one can be cut off alone.
+# The host of each worker. The two that share calls are on different hosts, so that they can be partitioned separately.
 WORKER_PLACES = {"worker-1": "w", "worker-2": "v", "rude": "v"}
 PLACES = (*HOSTS, *sorted(set(WORKER_PLACES.values())))
 
-# A process that ends by itself starts again after this time, like a systemd unit after its `RestartSec`.
+# A process that exits unprompted restarts after this time, like a systemd unit after `RestartSec`.
 RESTART_AFTER_S = 1.0
-# Enough for a debug build on a machine that does other things too.
+# Long enough for a debug build on a busy machine.
 READY_WITHIN_S = 60
 
 SUBMITTERS = tuple(f"submitter-{number}" for number in range(1, 5))
@@ -85,8 +87,8 @@ class Process:
         self.wanted = True
         self.closing = False
         self.child: subprocess.Popen[bytes] | None = None
-        # This thread forks the child and lives as long as it does, because the child gets its death
-        # signal when the thread ends.
+        # This thread forks the child and lives as long as it does, because the child receives its parent-death signal
+        # when the thread exits.
         self.thread = threading.Thread(target=self.keep, daemon=True)
         self.thread.start()
 
@@ -97,7 +99,7 @@ class Process:
                 if self.closing:
                     return
                 child, life = self.start()
-            # It is reaped with the lock held, so that nobody sends a signal to another process by then.
+            # Reap the child with the lock held, so that no signal is sent to a process that has reused its PID.
             os.waitid(os.P_PID, child.pid, os.WEXITED | os.WNOWAIT)
             with self.changed:
                 code = child.wait()
@@ -109,7 +111,7 @@ class Process:
                 if self.closing:
                     return
                 if self.wanted:
-                    text = f"{self.name} ended by itself ({code}): {self.last_line()}"
+                    text = f"{self.name} exited unprompted ({code}): {self.last_line()}"
                     self.chronicle.tell("ended", text, process=self.name)
                     self.changed.wait_for(lambda: self.closing, timeout=RESTART_AFTER_S)
 
@@ -128,19 +130,19 @@ class Process:
         with open(self.log, "rb") as log:
             log.seek(max(0, os.path.getsize(self.log) - 2000))
             lines = log.read().decode(errors="replace").strip().splitlines()
-        return lines[-1][:300] if lines else "it said nothing"
+        return lines[-1][:300] if lines else "no output"
 
     def has_said(self, text: str) -> bool:
         return self.log.exists() and text in self.log.read_text()
 
     def send(self, number: int) -> None:
-        # A child that was reaped has a return code. Its pid may be another's by then, so it gets no signal.
+        # A reaped child has a return code. Its PID may have been reused, so it must not be signaled.
         with self.changed:
             if self.child is not None and self.child.returncode is None:
                 os.kill(self.child.pid, number)
 
     def down(self, number: int = signal.SIGKILL) -> None:
-        """Ends the process, waits until it is gone, and keeps it down."""
+        """Stops the process, waits for it to exit, and does not restart it."""
         with self.changed:
             self.wanted = False
         self.send(number)
@@ -163,7 +165,7 @@ class Process:
         self.thread.join()
 
     def incarnations(self) -> Iterator[dict[str, Any]]:
-        """Every life of the process, with the incarnation that it logged."""
+        """Yields each start of the process, with the incarnation that it logged."""
         with open(self.log, "rb") as log:
             text = log.read()
         ends = [life["logFrom"] for life in self.lives[1:]] + [len(text)]
@@ -174,7 +176,7 @@ class Process:
 
 
 class Wires(Protocol):
-    """Knows the address at which a place reaches a broker."""
+    """Provides the address at which a host reaches a broker."""
 
     def route(self, source: str, broker: str, /) -> Address: ...
 
@@ -259,7 +261,7 @@ class Fleet:
         return config
 
     def monitor(self, name: str, path: str) -> tuple[int | None, Any]:
-        """Status and JSON from a broker's monitoring, or None for both if it does not answer."""
+        """Returns the status and JSON from a broker's monitoring endpoint, or None for both if it does not respond."""
         host, port = self.brokers[name]["monitor"]
         return get(host, port, path)
 
@@ -267,7 +269,7 @@ class Fleet:
         return self.monitor(name, "/healthz")[0] == 200
 
     def leader(self) -> str:
-        """The broker that leads the first stream of executions, as the brokers that answer report it."""
+        """Returns the leader of the first execution stream, according to the brokers that respond."""
         for name in self.broker_names:
             status, body = self.monitor(name, "/jsz?accounts=true&streams=true")
             if status != 200:
@@ -309,7 +311,7 @@ class Fleet:
             "CONTROL_PLANE_DURABILITY": self.options.durability,
             "CONTROL_PLANE_ACK_WAIT_MS": str(self.options.ack_wait_ms),
             "CONTROL_PLANE_LISTEN": join((place.address, port)),
-            # The hosts are namespaces of this machine, so nothing leaves it unencrypted.
+            # The hosts are namespaces on this machine, so no unencrypted traffic leaves it.
             "CONTROL_PLANE_PLAINTEXT": "allow",
             "CONTROL_PLANE_LOG": self.options.log,
             "CONTROL_PLANE_CLOCK_OFFSET_FILE": str(self.clock_file(name)),
@@ -366,7 +368,7 @@ class Fleet:
             process = self.add(name, "worker", self.network.places[place], command, over)
             self.until(partial(process.has_said, "ready: serving"), f"{name} to serve")
 
-    # All
+    # All processes
 
     def until(self, holds: Callable[[], object], what: str, within: float = READY_WITHIN_S) -> None:
         deadline = time.monotonic() + within
@@ -376,7 +378,7 @@ class Fleet:
             time.sleep(0.1)
 
     def uncompleted(self, executions: set[str], within: float) -> set[str]:
-        """Those of the executions that do not complete in time."""
+        """Returns the executions that do not complete in time."""
         deadline = time.monotonic() + within
         words = ("--as", "admin", "--json", "execution", "list", "--all", "--status", "completed")
         while True:
@@ -416,14 +418,14 @@ def cache() -> Path:
 
 
 def python_packages() -> Path:
-    """A directory with the packages that the worker imports, at the hashes that the demo's worker pins."""
+    """Returns a directory with the worker's dependencies, at the hashes that the demo worker pins."""
     requirements = HERE.parent / "demo" / "requirements.txt"
     digest = hashlib.sha256(requirements.read_bytes()).hexdigest()[:12]
     target = cache() / f"python-{sys.version_info.major}.{sys.version_info.minor}-{digest}"
     if target.exists():
         return target
     target.parent.mkdir(parents=True, exist_ok=True)
-    # The packages are installed beside the target and then renamed, so others see all of them or none.
+    # Install next to the target and then rename, so that other processes never see a partial installation.
     with tempfile.TemporaryDirectory(dir=target.parent) as scratch:
         packages = Path(scratch) / "packages"
         run = subprocess.run(
@@ -442,7 +444,7 @@ def python_packages() -> Path:
 
 
 def nats_server(given: str | Path | None) -> str | Path:
-    """The given nats-server, else the one that the environment names, else the pinned one."""
+    """Returns the given nats-server, else the one specified in the environment, else the pinned one."""
     given = given or os.environ.get("CONTROL_PLANE_NATS_SERVER")
     if given:
         return given
@@ -450,5 +452,5 @@ def nats_server(given: str | Path | None) -> str | Path:
         [sys.executable, str(HERE.parent / "get-nats-server")], stdout=subprocess.PIPE, text=True, check=False
     )
     if run.returncode != 0:
-        raise Impossible("nats-server cannot be obtained")
+        raise Impossible("cannot download nats-server")
     return run.stdout.strip()

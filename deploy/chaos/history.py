@@ -1,4 +1,4 @@
-"""Reads a log that `controlplane events export` has written, with Python alone."""
+"""Reads a log written by `controlplane events export`, using only the standard library."""
 
 import base64
 import json
@@ -35,13 +35,13 @@ class Event:
 
 
 def read(path: Path) -> tuple[dict[str, list[Event]], list[Event]]:
-    """The events of each execution, in the order of the log, and all incidents."""
+    """Returns each execution's events in log order, and all incidents."""
     executions: dict[str, list[Event]] = {}
     incidents: list[Event] = []
     with open(path, encoding="utf-8") as file:
         header = json.loads(next(file))
         if header["format"] != "cp.export.v1":
-            raise ValueError(f"{path}: an export of another format, {header['format']}")
+            raise ValueError(f"{path}: unsupported export format {header['format']}")
         for line in file:
             message = json.loads(line)
             _, _, aggregate, _, subject_id, version, name = message["subject"].split(".", 6)
@@ -62,7 +62,7 @@ def instant(text: str) -> float:
 
 
 def unpack(data: bytes) -> Any:
-    """Decodes MessagePack, as far as events use it."""
+    """Decodes the subset of MessagePack that events use."""
     value, end = _unpack(memoryview(data), 0)
     if end != len(data):
         raise ValueError("more than one value")

@@ -1,4 +1,4 @@
-"""The load: intents of many kinds, and the people and platforms that go with them."""
+"""The load: many kinds of intents, and the simulated people and platforms that act on them."""
 
 import argparse
 import json
@@ -16,14 +16,14 @@ from typing import Any, NamedTuple
 from client import Answer, Client
 from fleet import SUBMITTERS, WORKSPACE, Fleet
 
-# Seconds between two attempts to send a request or to open a feed.
+# Seconds between attempts to send a request or open a feed.
 AGAIN_AFTER_S = (0.3, 1.5)
 ENDS = {"execution.completed", "execution.failed"}
 
 RETRY = {"maxAttempts": 8, "backoffMs": 100, "backoffMsMax": 1000}
-# Longer than the time after which work is taken over. Otherwise the step would fail first.
+# Longer than the takeover timeout. Otherwise the step would fail before a takeover.
 TIMEOUT_MS = 30_000
-# For steps whose worker answers late or never.
+# For steps whose worker responds late or never.
 TIMEOUT_MS_SHORT = 2500
 
 CORRECTED_MINOR = 4500
@@ -60,7 +60,7 @@ def wait(step: str, ms: int, needs: Iterable[str] = ()) -> Step:
 
 
 class Plan:
-    """Everything that a client will do, drawn from the seed in advance."""
+    """Everything that a client will do, derived from the seed in advance."""
 
     def __init__(self, seed: int, number: int) -> None:
         self.rng = rng = random.Random(f"{seed}/{number}")
@@ -81,8 +81,7 @@ class Plan:
         self.steps: list[Step] = getattr(self, self.kind)()
 
     def ms(self) -> int:
-        """The duration of a call. Half of the calls are short, and half are long enough for a fault
-        to hit them."""
+        """Returns a call duration. Half of the calls are short, and half are long enough to be hit by a fault."""
         return self.rng.randint(5, 300) if self.rng.random() < 0.5 else self.rng.randint(1000, 6000)
 
     def sequence(self) -> list[Step]:
@@ -98,7 +97,7 @@ class Plan:
         first = work("first")
         sides = [work(step, ["first"], action="note", ms=self.ms()) for step in ids]
         last = work("last", ids)
-        # The last step's inputs are known only after the others, so it is judged a second time.
+        # The last step's inputs are known only after the others finish, so it is evaluated a second time.
         last["with"]["seen"] = {"$from": f"/steps/{ids[0]}/output/key"}
         return [first, *sides, last]
 
@@ -155,8 +154,7 @@ class Plan:
         return [work("first"), work("second", ["first"])]
 
     def mixed(self) -> list[Step]:
-        """A condition, a list and a message from outside. The last step often fails, and then all that was
-        done is undone."""
+        """A condition, a list and an external message. The last step often fails, which rolls back all the others."""
         self.vote = "approve"
         undoing = work("", action="note", how=["error", "ok"] if self.rng.random() < 0.3 else ["ok"])
         del undoing["id"], undoing["needs"]
@@ -180,7 +178,7 @@ class Plan:
         return [{**pay, "compensate": refund}, work("last", ["pay"], how=["refuse"])]
 
     def action_of(self, step: str) -> str:
-        """The action of a step, which may be for an item of a list, or undo another one."""
+        """Returns the action of a step, which may be a list item's step or a compensation."""
         for planned in self.steps:
             if re.fullmatch(re.escape(planned["id"]) + r"(-\d+)?", step):
                 return str(planned["uses"]).rpartition("/")[2]
@@ -216,15 +214,15 @@ class Vote(NamedTuple):
 
 
 class Book:
-    """The answers that clients got: the promises that the log is held to."""
+    """The responses that clients received. The log is checked against them."""
 
     def __init__(self, path: Path) -> None:
         self.file = open(path, "w", encoding="utf-8")
         self.lock = threading.Lock()
         self.submitted: dict[str, int] = {}  # by execution: the plan's number
-        self.by_number: dict[int, set[str]] = {}  # by plan: the executions that its answers named
+        self.by_number: dict[int, set[str]] = {}  # by plan: the executions in its responses
         self.commands: list[dict[str, Any]] = []  # acknowledged votes, cancels, starts, drafts
-        self.feeds: dict[str, list[int]] = {}  # by execution: versions in the order they came
+        self.feeds: dict[str, list[int]] = {}  # by execution: versions in order of arrival
         self.answers: Counter[tuple[str, str]] = Counter()
         self.broken: list[str] = []
         self.votes: list[Vote] = []  # every approval that was sent, whether or not it was acknowledged
@@ -259,7 +257,7 @@ class Book:
 
 
 class Story(threading.Thread):
-    """A client, from its intent to the end of its execution."""
+    """A client, from submitting its intent until the execution finishes."""
 
     def __init__(self, plan: Plan, client: Client, book: Book, over: threading.Event) -> None:
         super().__init__(daemon=True)
@@ -284,15 +282,17 @@ class Story(threading.Thread):
         self.follow()
 
     def submit(self, body: dict[str, Any]) -> Answer | None:
-        """Submits an intent. With a key it is repeated until it is answered. Without a key it is
-        sent once, because a repetition would be another intent."""
+        """Submits an intent. With an idempotency key, it is retried until there is a response.
+
+        Without a key it is sent only once, because a retry would create another intent.
+        """
         while not self.over.is_set():
             answer = self.ask("intent.submit", body, key=self.plan.key)
             execution = answer.body.get("executionId")
             self.book.note("intent.submit", self.plan.number, answer, execution)
             if not answer.may_do_better:
                 return answer
-            # This request may still be stored, whatever the answer to the next one is.
+            # This request may still be stored, regardless of the response to the next one.
             self.book.unanswered.add(self.plan.number)
             if self.plan.key is None:
                 return None
@@ -303,7 +303,7 @@ class Story(threading.Thread):
         other = {**body, "text": body["text"] + ", and more"}
         answer = self.ask("intent.submit", other, key=self.plan.key)
         if answer.is_done:
-            self.book.breaks(f"plan {self.plan.number}: another body under the same key was accepted")
+            self.book.breaks(f"plan {self.plan.number}: a different body with the same key was accepted")
         with self.book.lock:
             self.book.answers["another body", str(answer.code)] += 1
 
@@ -315,8 +315,7 @@ class Story(threading.Thread):
         self.over.wait(self.plan.rng.uniform(*AGAIN_AFTER_S))
 
     def follow(self) -> None:
-        """Follows the feed of the execution. After a break it continues where it stopped, from any
-        instance."""
+        """Follows the execution's feed. After an interruption, resumes at the same position on any instance."""
         after = None
         versions = self.book.feeds.setdefault(self.execution, [])
         while not self.over.is_set():
@@ -377,7 +376,7 @@ class Story(threading.Thread):
             self.until_answered("execution.approve", {**ballot, "approvedBy": who}, who)
 
     def shown(self, block: str) -> dict[str, Any] | None:
-        """The inputs that approvers are shown for an approval request, or None if it is no longer listed."""
+        """Returns the inputs shown to approvers for an approval request, or None if it is no longer listed."""
         while not self.over.is_set():
             self.turn += 1
             answer = self.client.query("approver", f"/v1/approvals?executionId={self.execution}", self.turn)
@@ -391,7 +390,7 @@ class Story(threading.Thread):
         return None
 
     def until_answered(self, operation: str, body: dict[str, Any], who: str | None = None) -> None:
-        """Repeats a command until it is answered. A repeated command has the same effect and answer."""
+        """Retries a command until it gets a response. A repeated command has the same effect and response."""
         while not self.over.is_set():
             answer = self.ask(operation, body, who)
             step = body.get("stepId")
@@ -410,7 +409,7 @@ class Load:
         self.stories: list[Story] = []
 
     def run(self, until: float) -> int:
-        """Submits intents at random instants, at the set rate in the long run."""
+        """Submits intents at random times, at the configured average rate."""
         rng = random.Random(f"{self.options.seed}/arrivals")
         next_at = time.time()
         number = 0

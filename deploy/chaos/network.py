@@ -1,8 +1,8 @@
-"""Places where processes run, and the wires between them.
+"""The simulated hosts ("places") where processes run, and the links between them.
 
-With root and iproute2 each place is a network namespace behind one bridge, like hosts behind a
-switch. Without them all places are this machine's loopback. In both cases a relay between services
-and brokers can hold traffic back, and delays it if the kernel has no netem.
+With root and iproute2, each place is a network namespace attached to one bridge, like hosts on a switch. Otherwise
+every place is this machine's loopback interface. In both cases, a relay between services and brokers can block traffic.
+It also delays traffic if the kernel has no netem.
 """
 
 import glob
@@ -27,7 +27,7 @@ Address = tuple[str, int]
 
 
 class Impossible(Exception):
-    """Something that this machine cannot do, with the reason."""
+    """This machine does not support the operation. The message gives the reason."""
 
 
 def free_port() -> int:
@@ -38,7 +38,7 @@ def free_port() -> int:
 
 
 class Place:
-    """A place to run processes: an address, and the network namespace that their commands enter."""
+    """A simulated host: an address, and the network namespace that its commands run in."""
 
     def __init__(self, name: str, address: str, space: str = "") -> None:
         self.name = name
@@ -49,7 +49,7 @@ class Place:
         return ["nsenter", f"--net={SPACES / self.space}", *words] if self.space else words
 
     def port(self, usual: int) -> int:
-        """The usual port if the place has an address of its own, else a free one."""
+        """Returns the standard port if the place has its own address, otherwise a free port."""
         return usual if self.space else free_port()
 
 
@@ -89,7 +89,7 @@ class Loopback(Network):
 
 
 class Namespaces(Network):
-    """Every place has a namespace of its own, wired to a bridge in the hub's namespace."""
+    """Each place has its own namespace, linked to a bridge in the hub's namespace."""
 
     kind = "namespaces"
 
@@ -113,7 +113,7 @@ class Namespaces(Network):
                 self.plug(self.wire(name))
                 self.ip("-n", place.space, "addr", "add", f"{place.address}/24", "dev", "eth0")
                 self.ip("-n", place.space, "link", "set", "eth0", "up")
-            # This process is outside of all namespaces, and reaches the services over a wire of its own.
+            # This process is outside all of the namespaces, and reaches the services over its own link.
             self.ip("link", "add", self.root_wire, "type", "veth",
                     "peer", "name", "outside", "netns", self.hub.space)  # fmt: skip
             self.plug("outside")
@@ -149,7 +149,7 @@ class Namespaces(Network):
         self.ip("-n", self.hub.space, "link", "set", self.wire(name), "up")
 
     def delay(self, name: str, ms: int) -> None:
-        """Delays traffic to the place by twice the time, and traffic from it not at all."""
+        """Delays traffic to the place by twice the given time, and does not delay traffic from it."""
         wire = ("dev", self.wire(name), "root")
         self.tc("qdisc", "del", *wire)
         if ms:
@@ -171,7 +171,7 @@ class Namespaces(Network):
 
 
 def remove_spaces(prefix: str) -> None:
-    # A wire disappears with the namespace that it ends in.
+    # A link is deleted along with the namespace that it ends in.
     for path in glob.glob(str(SPACES / (prefix + "*"))):
         command = ["ip", "netns", "del", os.path.basename(path)]
         subprocess.run(command, capture_output=True, check=False)
@@ -192,7 +192,7 @@ def free_subnet() -> int:
 
 
 def make(names: list[str]) -> tuple[Network, str | None]:
-    """Namespaces if they can be made, else the loopback and the reason."""
+    """Returns namespaces if they can be created, otherwise the loopback network and the reason."""
     for tool in ("ip", "nsenter"):
         if shutil.which(tool) is None:
             return Loopback(names), f"`{tool}` is not installed"
@@ -206,7 +206,7 @@ def make(names: list[str]) -> tuple[Network, str | None]:
 
 
 class Relay:
-    """The process of the relay, and the commands to it."""
+    """Runs and controls the relay process."""
 
     def __init__(self, network: Network, sources: Iterable[str], brokers: dict[str, Address]) -> None:
         """`brokers` has the host and port of each broker, by name."""
@@ -231,7 +231,7 @@ class Relay:
         self.input = self.process.stdin
         self.tell(routes)
         if self.process.stdout.readline() != "ready\n":
-            raise Impossible("the relay does not start")
+            raise Impossible("the relay failed to start")
 
     def tell(self, what: object) -> None:
         with self.lock:
@@ -242,13 +242,13 @@ class Relay:
         self.tell({"from": source, "to": target, "delayMs": delay_ms, "hole": hole})
 
     def end_connections(self, source: str) -> None:
-        """Ends the existing connections. New ones are let through."""
+        """Closes the existing connections. New ones are allowed."""
         self.tell({"from": source, "to": "*", "break": True})
 
     def route(self, source: str, broker: str) -> Address:
         return self.address, self.ports[source, broker]
 
     def close(self) -> None:
-        # The relay ends when its input does, even if this process is killed.
+        # The relay exits when its input closes, even if this process is killed.
         self.input.close()
         self.process.wait()

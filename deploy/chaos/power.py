@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Cuts the power of brokers under load, and counts what is lost.
+"""Simulates broker power failures under load, and counts what is lost.
 
-Each broker has a file system of its own. A cut kills it and drops whatever had not reached the disk. Every intent
-that was acknowledged must still be in the log, and so must the start of every call that a worker got. Then every
-execution has to complete, and the log has to replay. Needs root, for the mounts.
+Each broker has its own file system. A power cut kills the broker and discards everything that has not reached the disk.
+Every acknowledged intent must still be in the log, as must the start of every call that a worker received. Every
+execution must then complete, and the log must replay. Requires root for the mounts.
 
-Exit code 0: nothing was lost; 1: something was; 2: it could not be done.
+Exit code 0: nothing was lost; 1: something was lost; 2: the test could not run.
 """
 
 import argparse
@@ -28,9 +28,9 @@ from disk import CachedDisk
 from network import HERE, Address, Impossible, Loopback
 
 DISK_MIB = 512
-# Enough callers for appends to be stored in groups.
+# Enough callers for appends to be committed in groups.
 CALLERS = 32
-# The calls that workers get before each cut.
+# The number of calls that workers receive before each cut.
 CALLS = 400
 END_WITHIN_S = 120
 STEPS = [{"id": "note", "uses": "chaos.work/note", "forEach": [1, 2, 3, 4, 5], "maxParallel": 1, "with": {"ms": 0}}]
@@ -51,7 +51,7 @@ class Run:
         fleet.write_context()
         skills.install(fleet)
         fleet.start_workers()
-        # The installation is old by the time of a real cut.
+        # In a real power cut, the installation would have reached the disk long before.
         for disk in self.disks.values():
             disk.sync()
 
@@ -59,14 +59,14 @@ class Run:
         return self.fleet.brokers[broker]["client"]
 
     def calls(self) -> list[tuple[str, str | None, int]]:
-        """The execution, the step and the attempt of each call that a worker got."""
-        # A line without its end is still being written.
+        """Returns the execution, step and attempt of each call that a worker received."""
+        # A line without a newline is still being written.
         lines = [line for file in (self.root / "ledger").iterdir() for line in file.read_text().split("\n")[:-1]]
         return [(it["execution"], it["step"], it["attempt"]) for it in map(json.loads, lines) if "dispatched" in it]
 
     @contextmanager
     def staging(self) -> Iterator[None]:
-        """Has a single broker stage its batches in memory, as under `controlplane up`, and then loses that memory."""
+        """Makes a single broker stage its batches in memory, as under `controlplane up`, then discards that memory."""
         if not self.fleet.options.staging_in_memory:
             yield
             return
@@ -97,13 +97,13 @@ class Run:
                 caller.join()
 
     def cut(self, only_leader: bool) -> bool:
-        """Cuts the power once, and brings everything back. Returns False if anything was lost or is stuck."""
+        """Cuts the power once and restarts everything. Returns False if anything was lost or is stuck."""
         fleet = self.fleet
         enough = len(self.calls()) + CALLS
-        # Services stay down until the log was read: they would write some of the lost events again.
+        # Services stay down until the log has been read, because they would rewrite some of the lost events.
         services = fleet.of_role(*fleets.SERVICES)
         with self.staging(), self.load():
-            fleet.until(lambda: len(self.calls()) >= enough, "calls of the workers")
+            fleet.until(lambda: len(self.calls()) >= enough, "worker calls")
             brokers = [fleet.processes[fleet.leader()]] if only_leader else fleet.of_role("broker")
             for process in brokers + services:
                 process.send(signal.SIGSTOP)
@@ -162,12 +162,12 @@ def arguments() -> argparse.Namespace:
     add = parser.add_argument
     add("--servers", type=int, choices=(1, 3), default=1)
     add("--durability", choices=("process", "disk"), default="disk")
-    add("--only-leader", action="store_true", help="cut the broker that leads the log, and not all of them")
-    add("--staging-in-memory", action="store_true", help="as `controlplane up` runs its broker")
+    add("--only-leader", action="store_true", help="cut only the broker that leads the log")
+    add("--staging-in-memory", action="store_true", help="stage batches in memory, as `controlplane up` does")
     add("--cuts", type=int, default=3, metavar="N", help="default: 3")
     add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
-        help="where the services are (default: target/debug)")  # fmt: skip
-    add("--nats-server", type=Path, metavar="FILE", help="default: as deploy/get-nats-server obtains it")
+        help="directory of the service binaries (default: target/debug)")  # fmt: skip
+    add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
     parser.set_defaults(streams=1, ack_wait_ms=15_000, log="info")
     return parser.parse_args()
 

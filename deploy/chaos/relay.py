@@ -1,8 +1,8 @@
-"""Carries bytes between services and brokers, and delays them or holds them back.
+"""Relays bytes between services and brokers, and can delay or block them.
 
-It stands where a switch would: bytes that it holds back are neither lost nor reset, they just do not arrive.
-The first line of standard input lists the routes. Every further line is a JSON object: {"from", "to",
-"delayMs", "hole"}, or {"from", "to", "break": true}, which ends the existing connections.
+It takes the place of a switch: blocked bytes are not lost and cause no reset, they just do not arrive. The first line
+of standard input lists the routes. Each later line is a JSON object: {"from", "to", "delayMs", "hole"}, or {"from",
+"to", "break": true}, which closes the existing connections.
 """
 
 import asyncio
@@ -11,13 +11,13 @@ import os
 import sys
 from typing import Any
 
-# Bytes that one direction of a connection may hold back. After that its sender has to wait.
+# The number of bytes buffered per direction of a connection. Beyond that, the sender blocks.
 HELD_BYTES_MAX = 4 * 1024 * 1024
 CHUNK_BYTES = 64 * 1024
 
 
 class Route:
-    """The way from one place to one broker."""
+    """The route from one place to one broker."""
 
     def __init__(self, source: str, target: str, listen: list[Any], connect: list[Any]) -> None:
         self.source = source
@@ -27,7 +27,7 @@ class Route:
         self.delay = 0.0
         self.passes = asyncio.Event()
         self.passes.set()
-        # One direction of each connection. When it ends, the other one ends too.
+        # One direction of each connection. When it closes, the other direction closes too.
         self.pumps: set[asyncio.Task[None]] = set()
 
     def end_connections(self) -> None:
@@ -52,7 +52,7 @@ class Route:
             asyncio.create_task(self.pump(reader, far_writer)),
             asyncio.create_task(self.pump(far_reader, writer)),
         ]
-        # Neither NATS nor HTTP half-closes a connection, so the end of one direction ends both.
+        # Neither NATS nor HTTP half-closes a connection, so closing one direction closes both.
         self.pumps.add(pumps[0])
         await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
         self.pumps.discard(pumps[0])
@@ -106,7 +106,7 @@ async def main() -> None:
                     route.end_connections()
                 else:
                     route.set(told["delayMs"], told["hole"])
-    # The end of the process ends all connections. An orderly exit would make asyncio complain about each.
+    # Exiting closes all connections. An orderly shutdown would make asyncio warn about each one.
     os._exit(0)
 
 

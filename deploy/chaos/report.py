@@ -1,8 +1,8 @@
-"""The report for people. The JSON for programs has the same content."""
+"""The human-readable report. The JSON report has the same content."""
 
 from typing import Any
 
-# Violations to show for each check. The JSON has all of them.
+# The number of violations to show per check. The JSON report has all of them.
 SHOWN_MAX = 5
 
 
@@ -23,24 +23,24 @@ def table(report: dict[str, Any]) -> str:
 
     row("submitted (acknowledged)", figures["submitted"])
     row("in the log", figures["stored"],
-        f"{figures['storedUnacknowledged']} of them whose clients had no answer")  # fmt: skip
+        f"{figures['storedUnacknowledged']} of them without a response to the client")  # fmt: skip
     for status, count in sorted(figures["finished"].items()):
         row(f"  {status}", count)
-    row("failed or refused because of", "", counted(figures["failureCodes"]))
+    row("failure and rejection codes", "", counted(figures["failureCodes"]))
     row("events", figures["events"])
     row("faults", sum(figures["faults"].values()), counted(figures["faults"]))
-    row("ended by themselves", report["endedByThemselves"], "processes without a broker, mostly: started again")
-    row("everything ended after", f"{report['quietSeconds']:.0f} s", "since the last fault")
+    row("unprompted exits", report["endedByThemselves"], "mostly processes without a broker; restarted")
+    row("everything finished after", f"{report['quietSeconds']:.0f} s", "since the last fault")
     lines.append("")
     row("effects: keys called", figures["keys"])
     for count, keys in figures["keysByDispatches"].items():
         row(f"  {count} time(s)", keys)
     row("calls beyond one per key", sum(figures["dispatchesBeyondOne"].values()),
         counted(figures["dispatchesBeyondOne"]))  # fmt: skip
-    row("calls that came after a takeover", figures["dispatchesAfterTakeover"])
+    row("calls after a takeover", figures["dispatchesAfterTakeover"])
     row("calls whose worker died first", figures["answersCutOff"])
     row("takeovers", figures["takeovers"], counted(figures["takeoversByFault"]))
-    row("  from an owner that nothing hindered", figures["takeoversFromUnhindered"])
+    row("  from an undisrupted owner", figures["takeoversFromUnhindered"])
     lines += ["", "  time to a takeover    since the start  since a death  (others unhindered)  since a pause"]
     columns = ("SinceStart", "SinceDeath", "SinceDeathUndisturbed", "SincePause")
     for bucket in figures["takeoverSinceStart"]:

@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""Restarts every service and every broker, one after the other, behind the shipped ingress.
+"""Performs a rolling restart of every service and broker behind the shipped ingress.
 
-Three brokers and two instances of each service run, with nginx and `deploy/ingress/nginx.conf` in
-front of them. Meanwhile intents are submitted and lists are read: none of these requests may be
-refused, broken off or answered with an error of the server, and every execution ends. Exit code 0:
-so it is; 1: it is not; 2: it could not be done.
+Runs three brokers and two instances of each service behind nginx with `deploy/ingress/nginx.conf`, while submitting
+intents and reading lists. No request may be rejected, be interrupted or return a server error, and every execution must
+finish. Exit code 0: the test passed; 1: it failed; 2: it could not run.
 """
 
 import argparse
@@ -35,10 +34,10 @@ sys.path.insert(0, str(HERE.parent / "check"))
 from debian import Missing, program  # noqa: E402
 
 INGRESS = HERE.parent / "ingress" / "nginx.conf"
-# Requests that must be answered while a process is away, because a real update also takes time to
-# start the next one.
+# The number of requests that must be served while a process is down, because a real update also takes time to start its
+# replacement.
 ANSWERS_WITHOUT = 10
-# Longer than the 10 s after which a command is answered as pending.
+# Longer than the 10 s after which a command returns a pending response.
 ANSWER_WITHIN_S = 30
 END_WITHIN_S = 60
 
@@ -48,7 +47,7 @@ def servers(addresses: list[str], found: re.Match[str]) -> str:
 
 
 def ingress(fleet: fleets.Fleet, root: Path) -> tuple[Path, int, ssl.SSLContext]:
-    """The shipped configuration, with this machine's addresses and a certificate of its own."""
+    """Returns the shipped configuration, with this machine's addresses and its own certificate."""
     port = networks.free_port()
     certificate, key = root / "tls.crt", root / "tls.key"
     subprocess.run(
@@ -59,7 +58,7 @@ def ingress(fleet: fleets.Fleet, root: Path) -> tuple[Path, int, ssl.SSLContext]
     text = INGRESS.read_text()
     for service in ("intake", "projector"):
         addresses = [fleets.join(fleet.listens[f"{service}-{host}"]) for host in fleets.HOSTS]
-        # A name that stands for several addresses gives nginx a server for each of them.
+        # For a name that resolves to several addresses, nginx creates one server per address.
         text = re.sub(
             rf"server {service}:8080(.*);",
             partial(servers, addresses),
@@ -141,13 +140,12 @@ class Load:
 
 
 def restart(fleet: fleets.Fleet, load: Load, chronicle: Chronicle) -> None:
-    """Restarts the processes one after the other, like a rolling update. Each must be ready before
-    the next one stops."""
+    """Restarts the processes one at a time, like a rolling update. Each must be ready before the next stops."""
     for process in fleet.of_role(*fleets.SERVICES, "broker"):
         began = time.monotonic()
         process.down(signal.SIGTERM)
         enough = load.statuses.total() + ANSWERS_WITHOUT
-        fleet.until(partial(load.has_answers, enough), f"answers without {process.name}")
+        fleet.until(partial(load.has_answers, enough), f"responses without {process.name}")
         process.up()
         fleet.until(partial(is_ready, fleet, process), f"{process.name} to be ready")
         chronicle.tell("restarted", f"{process.name}, {time.monotonic() - began:.1f} s")
@@ -165,10 +163,10 @@ def arguments() -> argparse.Namespace:
         description=first, epilog=rest, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     add = parser.add_argument
-    add("--load", type=float, default=5.0, metavar="R", help="submits a second (default: 5)")
+    add("--load", type=float, default=5.0, metavar="R", help="submissions per second (default: 5)")
     add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
-        help="where the services are (default: target/debug)")  # fmt: skip
-    add("--nats-server", type=Path, metavar="FILE", help="default: as deploy/get-nats-server obtains it")
+        help="directory of the service binaries (default: target/debug)")  # fmt: skip
+    add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
     options = parser.parse_args()
     options.binaries = options.binaries.resolve()
     options.servers, options.streams, options.durability = 3, 1, "process"
@@ -181,7 +179,7 @@ def main() -> int:
     root = Path(tempfile.mkdtemp(prefix="control-plane-rolling-")).resolve()
     chronicle = Chronicle()
     parts: list[fleets.Fleet | networks.Relay] = []
-    # Services on the loopback wait for nothing when they stop, unless this is set.
+    # Without this setting, services on the loopback interface stop with no delay.
     os.environ["CONTROL_PLANE_STOP_AFTER"] = "5s"
     try:
         nginx = program("nginx", "nginx")
@@ -201,7 +199,7 @@ def main() -> int:
         config, port, trust = ingress(fleet, root)
         fleet.add("nginx", "ingress", network.hub, [nginx, "-c", str(config)])
         load = Load(fleet.identities[fleets.SUBMITTERS[0]]["token"], port, trust, options.load)
-        fleet.until(lambda: load.ask("GET", "/v1/executions?limit=1") is not None, "the ingress to answer")
+        fleet.until(lambda: load.ask("GET", "/v1/executions?limit=1") is not None, "the ingress to respond")
         load.statuses.clear()
         load.wrong.clear()
         running = threading.Thread(target=load.run)
@@ -219,7 +217,7 @@ def main() -> int:
         for part in parts:
             part.close()
         shutil.rmtree(root, ignore_errors=True)
-    print(f"answers: {dict(sorted(load.statuses.items()))}; the slowest took {load.slowest:.1f} s")
+    print(f"responses: {dict(sorted(load.statuses.items()))}; the slowest took {load.slowest:.1f} s")
     for line in [*load.wrong[:20], *(f"{execution} has not completed" for execution in sorted(left)[:20])]:
         print(line)
     lost = f"{len(load.wrong)} requests and {len(left)} executions"

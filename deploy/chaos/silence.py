@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
-"""How long a host that vanishes is missed for: its packets are dropped, and nothing is refused.
+"""Measures failover time when a host fails silently: its packets are dropped and no connection is refused.
 
-Starts three brokers, two instances of each service and two workers, each in a network namespace of
-its own. Then the host of each broker falls silent in turn, and in the end that of a worker. Exit code 0:
-everybody used another broker, and every call was answered by the other worker, within 20 s; 1: not;
-2: it could not be done. Needs root and iproute2.
+Starts three brokers, two instances of each service and two workers, each in its own network namespace. Each broker's
+host then goes silent in turn, followed by a worker's host. Exit code 0: within 20 s, every client switched to another
+broker and the other worker handled every call; 1: they did not; 2: the test could not run. Requires root and iproute2.
 """
 
 import argparse
@@ -25,10 +24,10 @@ from client import Client
 from load import work
 
 WITHIN_S = 20
-# Executions are submitted for this long after a worker has vanished, and at this interval.
+# How long, and at what interval, executions are submitted after a worker has failed.
 CALLS_FOR_S = 25
 CALLS_EVERY_S = 0.5
-# Long enough for a call that is never answered, which times out and is tried again.
+# Long enough for an unanswered call to time out and be retried.
 GIVEN_UP_AFTER_S = 60
 
 HERE = Path(__file__).resolve().parent
@@ -38,8 +37,7 @@ Who = tuple[str, str]
 
 
 class Direct:
-    """Stands in for the relay. Processes connect to the brokers directly, and the kernel drops
-    their packets."""
+    """Replaces the relay. Processes connect directly to the brokers, and the kernel drops their packets."""
 
     def __init__(self, fleet: fleets.Fleet) -> None:
         self.fleet = fleet
@@ -49,7 +47,7 @@ class Direct:
 
 
 def clients(fleet: fleets.Fleet, brokers: list[str]) -> dict[Who, set[str]]:
-    """The given brokers that each client is connected to, by the client's address and name."""
+    """Returns which of the given brokers each client is connected to, by client address and name."""
     found: dict[Who, set[str]] = {}
     for broker in brokers:
         _, body = fleet.monitor(broker, "/connz?limit=1024")
@@ -59,18 +57,18 @@ def clients(fleet: fleets.Fleet, brokers: list[str]) -> dict[Who, set[str]]:
 
 
 def brokers_vanish(fleet: fleets.Fleet, network: networks.Network) -> dict[str, dict[str, float | None]]:
-    """Cuts off each broker in turn, so that every client loses its broker once."""
+    """Partitions each broker in turn, so that every client loses its broker once."""
     took = {}
     for victim in fleet.broker_names:
         took[victim] = broker_vanishes(fleet, network, victim)
         for process in fleet.of_role(*fleets.SERVICES):
             fleet.until(partial(fleet.is_ready, process), f"{process.name} to be ready")
-        fleet.until(partial(fleet.is_healthy, victim), f"{victim} to be back")
+        fleet.until(partial(fleet.is_healthy, victim), f"{victim} to recover")
     return took
 
 
 def broker_vanishes(fleet: fleets.Fleet, network: networks.Network, victim: str) -> dict[str, float | None]:
-    """Seconds until each client of a broker is connected to another one, or None if it never is."""
+    """Returns the seconds until each of a broker's clients connects to another one, or None if it never does."""
     connected = clients(fleet, fleet.broker_names)
     others = [name for name in fleet.broker_names if name != victim]
     missing = {who for who, brokers in connected.items() if brokers == {victim}}
@@ -89,11 +87,11 @@ def broker_vanishes(fleet: fleets.Fleet, network: networks.Network, victim: str)
 
 
 def follow(client: Client, turn: int, took: dict[int, float]) -> None:
-    """Runs an execution of one call, and notes the seconds from its intent to its end."""
+    """Runs an execution with one call, and records the seconds from submission until it finishes."""
     began = time.monotonic()
     body = {"workspaceId": fleets.WORKSPACE, "text": f"call {turn}", "draft": {"steps": [work("one")]}}
-    # A broker that has just come back may still elect leaders. The request can be repeated, because
-    # its key leads to the same execution.
+    # A broker that has just recovered may still be electing leaders. The request is safe to retry, because its key maps
+    # to the same execution.
     answer = client.command("submitter-1", "intent.submit", body, turn, key=f"call-{turn}")
     while answer.may_do_better and time.monotonic() - began < GIVEN_UP_AFTER_S:
         time.sleep(0.2)
@@ -110,11 +108,11 @@ def follow(client: Client, turn: int, took: dict[int, float]) -> None:
             if event["type"].endswith("execution.failed"):
                 print(f"{execution} failed: {event['data'].get('errorCode')}", file=sys.stderr)
                 return
-    print(f"call {turn}, {execution or answer.code}: no end within {GIVEN_UP_AFTER_S} s", file=sys.stderr)
+    print(f"call {turn}, {execution or answer.code}: unfinished after {GIVEN_UP_AFTER_S} s", file=sys.stderr)
 
 
 def worker_vanishes(fleet: fleets.Fleet, network: networks.Network) -> dict[int, float | None]:
-    """Seconds that each execution took which was submitted after the host of a worker had vanished."""
+    """Returns the duration in seconds of each execution submitted after a worker's host failed."""
     client = Client(fleet)
     took: dict[int, float] = {}
     threads: list[threading.Thread] = []
@@ -138,12 +136,12 @@ def arguments() -> argparse.Namespace:
     )
     add = parser.add_argument
     add("--binaries", type=Path, metavar="DIR", default=HERE.parent.parent / "target" / "debug",
-        help="where the services are (default: target/debug)")  # fmt: skip
-    add("--nats-server", type=Path, metavar="FILE", help="default: as deploy/get-nats-server obtains it")
-    add("--keep", type=Path, metavar="DIR", help="keep logs there")
+        help="directory of the service binaries (default: target/debug)")  # fmt: skip
+    add("--nats-server", type=Path, metavar="FILE", help="default: the one from deploy/get-nats-server")
+    add("--keep", type=Path, metavar="DIR", help="save logs in DIR")
     options = parser.parse_args()
     options.binaries = options.binaries.resolve()
-    # The settings of production, except that brokers do not fsync.
+    # Production settings, except that brokers do not fsync.
     options.servers, options.streams, options.durability = 3, 1, "process"
     options.ack_wait_ms, options.log = 15_000, "debug,async_nats=warn"
     return options
@@ -181,10 +179,10 @@ def main() -> int:
     finally:
         if not options.keep:
             shutil.rmtree(root, ignore_errors=True)
-    print("a broker's host fell silent; seconds until each of its clients used another:")
+    print("a broker's host went silent; seconds until each of its clients switched to another:")
     for broker, took in elsewhere.items():
         print(f"{broker}: {json.dumps(dict(sorted(took.items())))}")
-    print("a worker's host fell silent; seconds that each execution took from then on:")
+    print("a worker's host went silent; duration of each later execution in seconds:")
     print(json.dumps(list(answered.values())))
     parts = [[each for took in elsewhere.values() for each in took.values()], list(answered.values())]
     holds = all(part and all(each is not None and each <= WITHIN_S for each in part) for part in parts)

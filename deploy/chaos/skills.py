@@ -7,10 +7,10 @@ from typing import Any
 from fleet import WORKERS, Fleet
 
 PUBLISHER = "chaos"
-# A short run asks for more, and so uses the limit up.
+# Even a short run requests more than this, and so exhausts the budget.
 COUPONS_MAX = 40
 
-# Added to the policies that come with the build. Votes on some actions must come soon, and coupons are limited.
+# Added to the built-in policies. Approvals for some actions expire quickly, and coupons have a budget.
 POLICY = """
 @id("soon")
 @reason("it is of no use later")
@@ -55,8 +55,7 @@ def manifest(key: str, entry: str) -> dict[str, Any]:
 
 
 def install(fleet: Fleet) -> None:
-    """Makes a key, activates a bundle that trusts it, and installs what it has signed, as an
-    operator would."""
+    """Creates a key, activates a bundle that trusts it, and installs skills signed with it, as an operator would."""
     root = fleet.root
     fleet.controlplane("skill", "keygen", "--out", str(root / "keys" / f"{PUBLISHER}.pem"))
     bundle = root / "policy"
@@ -76,7 +75,7 @@ def install(fleet: Fleet) -> None:
 
 
 def patiently(fleet: Fleet, *words: str) -> None:
-    """Repeats a command, because three servers may still be electing leaders."""
+    """Retries a command, because the three servers may still be electing leaders."""
     for _ in range(10):
         run = fleet.controlplane(*words, check=False)
         if run.returncode == 0:

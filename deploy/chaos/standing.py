@@ -1,4 +1,4 @@
-"""Rules that span executions, beside the load: a schedule, a limit over time, and holds that come and go."""
+"""Rules that span executions and run alongside the load: a schedule, a budget, and intermittent holds."""
 
 import json
 import time
@@ -20,7 +20,7 @@ COUPONS = {
     "text": "Give three coupons",
     "draft": {"steps": [{"id": "coupon", "uses": "chaos.work/coupon", "forEach": [1, 2, 3], "with": {}}]},
 }
-# The time for which a hold stays, and the time until the next one.
+# How long a hold lasts, and the time until the next one.
 TURN_S = 3
 
 
@@ -32,7 +32,7 @@ class Standing:
         self.insist("schedule.create", SCHEDULE | COUPONS | {"cron": "* * * * *", "overlap": "allow"})
 
     def run(self, until: float) -> None:
-        """Asks for coupons under a hold, so that they race for the limit when it is lifted."""
+        """Requests coupons during a hold, so that the requests race for the budget when it is lifted."""
         while time.time() < until:
             self.ask("hold.place", HOLD)
             for _ in range(2):
@@ -50,7 +50,7 @@ class Standing:
         return answer.is_done or answer.code == "HOLD_NOT_FOUND"
 
     def insist(self, operation: str, body: dict[str, Any]) -> None:
-        self.fleet.until(lambda: self.ask(operation, body), f"`{operation}` to be taken")
+        self.fleet.until(lambda: self.ask(operation, body), f"`{operation}` to be accepted")
 
 
 def judge(export: Path, executions: dict[str, list[Event]], clocks_are_right: bool) -> dict[str, list[str]]:
@@ -64,7 +64,7 @@ def judge(export: Path, executions: dict[str, list[Event]], clocks_are_right: bo
 
 
 def scheduled_once(intents: list[Event], clocks_are_right: bool) -> Iterator[str]:
-    """No minute has two runs. None is left out, unless a clock was stepped over it."""
+    """No minute has two runs. No minute is skipped, unless a clock was stepped past it."""
     times = sorted(event.payload["schedule"]["at"] for event in intents if "schedule" in event.payload)
     for one, other in pairwise(times):
         if one == other or (clocks_are_right and instant(other) - instant(one) != 60):
@@ -74,14 +74,14 @@ def scheduled_once(intents: list[Event], clocks_are_right: bool) -> Iterator[str
 
 
 def limit_kept(starts: list[Event]) -> Iterator[str]:
-    """No more coupons were given in a month than policy allows."""
+    """No more coupons were issued in a month than policy allows."""
     months = Counter(event.payload["startedAt"][:7] for event in starts if event.payload["attempt"] == 1)
     if not 0 < months.total() <= COUPONS_MAX * len(months):
         yield f"coupons by month: {dict(months)}, with a limit of {COUPONS_MAX}"
 
 
 def holds_heeded(export: Path, starts: list[Event]) -> Iterator[str]:
-    """No step began on a catalogue in which the hold was placed. A takeover only repeats a call."""
+    """No step started against a catalog version that contains the hold. A takeover only repeats a call."""
     with open(export, encoding="utf-8") as file:
         changes = [
             (message["sequence"], message["subject"].endswith(".hold.placed"))

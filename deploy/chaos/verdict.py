@@ -1,6 +1,6 @@
-"""Compares the log, the ledger and the clients' answers, for figures and for what must hold.
+"""Compares the log, the ledger and the clients' responses to compute statistics and check invariants.
 
-Each check is a function that yields the violations in the evidence, in words. A check that yields none holds.
+Each check is a function that yields a description of each violation in the evidence. It passes if it yields none.
 """
 
 import argparse
@@ -21,29 +21,31 @@ from load import Book, Plan
 
 # Bounds of the histograms, in seconds.
 BUCKETS = (0.5, 1, 2, 3, 5, 8, 12, 16, 20, 30, 60)
-# Added to `ack_wait`: 15 s and 5 s are the 20 s within which an execution goes on.
+# Added to `ack_wait`: 15 s plus 5 s gives the 20 s within which an execution resumes.
 TAKEOVER_MARGIN_S = 5
 # Added to `ack_wait`: a process that starts without its broker gives up after this time.
 ENDS_WITHIN_S = 20
 GAVE_UP = 1
 NETWORK = {"cut", "cut-broker", "hole", "delay", "silence-worker", "reconnect", "reconnect-worker"}
-# Actions that may be repeated without asking a person.
+# Actions that can be retried without a person's confirmation.
 REPEATABLE = {"read", "note"}
-# The longest time until a process notices that a connection is gone.
+# The maximum time for a process to detect a lost connection.
 NOTICED_WITHIN_S = 20
 ASSISTED = {"pay", "erase", "hurry"}
 STATUS = {"execution.completed": "completed", "execution.failed": "failed", "plan.rejected": "rejected"}
 
 
 class Takeover:
-    """An attempt that took over another one. `began` and `at` are times of this machine's clock, or
-    None if only stepped clocks have them."""
+    """An attempt that took over from another.
+
+    `began` and `at` are times on this machine's clock, or None if only stepped clocks recorded them.
+    """
 
     def __init__(self, event: Event, before: Event, began: float | None, at: float | None) -> None:
         self.event = event
         self.before = before
-        # A process that was paused before its call may call after the takeover. Then the time of
-        # its start counts.
+        # A process that was paused before its call may make the call after the takeover. In that case, use the time of
+        # its start event.
         self.began = before.at if began is not None and at is not None and began > at else began
         self.at = at
         self.fault: str | None = None
@@ -56,11 +58,11 @@ class Takeover:
 
     @property
     def took_s(self) -> float:
-        assert self.began is not None and self.at is not None, "nobody knows the time of this takeover"
+        assert self.began is not None and self.at is not None, "the time of this takeover is unknown"
         return self.at - self.began
 
     def told(self, told_from: float) -> dict[str, Any]:
-        """The takeover in the form of the report."""
+        """Returns the takeover in the report's format."""
         return {
             "execution": self.event.execution,
             "step": self.event.step,
@@ -78,7 +80,7 @@ Record = dict[str, Any]
 
 
 class Evidence:
-    # What the run adds before anything is judged.
+    # Set by the run before the checks are evaluated.
     told_from: float
     ahead: set[str]
     left: set[str]
@@ -118,7 +120,7 @@ class Evidence:
             for process in fleet.processes.values()
             if b"panicked at" in process.log.read_bytes()
         ]
-        # Processes that were stopped on purpose do not count, nor do those that the end of the run stops.
+        # Excludes processes that were stopped deliberately or at the end of the run.
         self.ended_by_themselves: list[tuple[Process, dict[str, Any]]] = [
             (process, life) for process in fleet.processes.values() for life in process.lives
             if life.get("expected") is False
@@ -135,7 +137,7 @@ class Evidence:
                     self.dispatched[note["key"]].append(note)
                 else:
                     self.answered.add((note["key"], note["attempt"]))
-        # Starts by idempotency key, and numbers of plans by execution.
+        # Start events by idempotency key, and plan numbers by execution.
         self.starts: defaultdict[str, list[Event]] = defaultdict(list)
         self.numbers: dict[str, int] = {}
         for execution, events in executions.items():
@@ -161,8 +163,7 @@ class Evidence:
         return self.plans[number]
 
     def instant(self, start: Event) -> float | None:
-        """The time at which the call of a start arrived, or None if it is unknown. The ledger's
-        clock is never stepped."""
+        """Returns when the call for a start event arrived, or None if unknown. The ledger's clock is never stepped."""
         attempt = start.payload["attempt"]
         for note in self.dispatched.get(start.payload["idempotencyKey"], []):
             if note["attempt"] == attempt:
@@ -170,7 +171,7 @@ class Evidence:
         return None if start.execution in self.misdated else start.at
 
     def explained(self, takeover: Takeover) -> Takeover:
-        """Adds the fault that hindered the owner of the attempt, a broker, or the process that took over."""
+        """Adds the fault that disrupted the attempt's owner, a broker, or the process that took over."""
         began, at = takeover.began, takeover.at
         if began is None or at is None:
             takeover.fault = "not timed"
@@ -179,8 +180,8 @@ class Evidence:
         if life and "ended" in life and began <= life["ended"] <= at:
             takeover.fault = "death"
             takeover.since_fault_s = at - life["ended"]
-            # A fault of the owner's next life counts too: the work may have been given to it, and
-            # been lost on the way.
+            # A fault in the owner's next incarnation also counts: the work may have been sent to it and lost in
+            # transit.
             takeover.is_undisturbed = not any(
                 not (name in record["hinders"] and record["began"] <= life["ended"] <= record["ended"])
                 for record in self.faults_of(self.brokers | self.executors, life["ended"], at)
@@ -190,20 +191,21 @@ class Evidence:
         for record in self.faults_of(self.brokers | {name}, began - margin, at):
             takeover.fault = record["fault"]
             takeover.since_fault_s = at - max(began, record["began"])
-            # A fault that hit the owner itself explains more than one that hit a broker.
+            # A fault that hit the owner is a better explanation than one that hit a broker.
             if name in record["hinders"]:
                 break
         if takeover.fault is None:
-            # A process that was cut off may act too late on a wake-up that another one has received
-            # meanwhile.
+            # A partitioned process may act too late on a timer that another process has since received.
             taker, _ = self.lives.get(takeover.event.payload["owner"], (None, None))
             for record in self.faults_of({taker}, began - margin, at):
                 takeover.fault = f"{record['fault']} of the taker"
         return takeover
 
     def may_be_unanswered(self, first: Record, again: Record) -> bool:
-        """True if a call may have been repeated because its answer was lost with a connection: of
-        its worker, of its executor, or of a broker."""
+        """True if a call may have been repeated because a lost connection dropped its response.
+
+        The connection may be that of its worker, its executor or a broker.
+        """
         starts = self.starts.get(first["key"], [])
         owners = {self.lives.get(start.payload["owner"], (None,))[0] for start in starts}
         hindered = self.brokers | self.workers | owners
@@ -221,8 +223,10 @@ class Evidence:
 
 
 def felt_until(record: Record) -> float:
-    """The end of a fault's effects. After a network fault, traffic is sent again after at most the
-    time that the network was away."""
+    """Returns when a fault's effects end.
+
+    After a network fault, retransmission is delayed by at most the duration of the outage.
+    """
     lasted = record["ended"] - record["began"] if record["fault"] in NETWORK else 0
     return float(record["ended"] + lasted)
 
@@ -230,7 +234,7 @@ def felt_until(record: Record) -> float:
 # The same exit code as in `worker.py`.
 CLOSED_OUT = 3
 
-# Events that may follow the end, because work that was under way is recorded when it is done.
+# Events that may follow the terminal event, because in-flight work is recorded when it finishes.
 AFTER_THE_END = {"execution.step.reported", "execution.step.completed"}
 
 
@@ -239,22 +243,22 @@ def end_of(events: list[Event]) -> Event | None:
 
 
 def code_of(end: Event) -> str | None:
-    """The reason for an end, if it has one."""
+    """Returns the reason code of a terminal event, if it has one."""
     return end.payload.get("errorCode") or end.payload.get("cause")
 
 
-# What must hold
+# Invariants
 
 
 def lost(evidence: Evidence) -> Iterator[str]:
     """Every submission that was acknowledged is in the log."""
     for execution, number in evidence.book.submitted.items():
         if execution not in evidence.executions:
-            yield f"plan {number} was answered with {execution}, which is not in the log"
+            yield f"plan {number} was acknowledged as {execution}, which is not in the log"
 
 
 def one_each(evidence: Evidence) -> Iterator[str]:
-    """A plan becomes one execution, however often it was sent, and no refused plan is in the log."""
+    """A plan creates one execution no matter how often it was sent, and no rejected plan is in the log."""
     stored: defaultdict[int, set[str]] = defaultdict(set)
     for execution, number in evidence.numbers.items():
         stored[number].add(execution)
@@ -262,9 +266,9 @@ def one_each(evidence: Evidence) -> Iterator[str]:
         answered = evidence.book.by_number.get(number, set())
         if len(executions) > 1 or len(answered) > 1:
             yield f"plan {number} became several executions: {sorted(executions | answered)}"
-        # An attempt without an answer may be stored after the next one was refused.
+        # An attempt without a response may be stored after the next one was rejected.
         if not answered and number not in evidence.book.unanswered:
-            yield f"plan {number} was refused and is in the log: {sorted(executions)}"
+            yield f"plan {number} was rejected but is in the log: {sorted(executions)}"
     yield from evidence.book.broken
 
 
@@ -281,18 +285,18 @@ def commands_kept(evidence: Evidence) -> Iterator[str]:
         step = told.get("step")
         name = names[told["operation"]]
         if not any(event.name == name and step in (None, event.step) for event in events):
-            yield f"{told['operation']} of {told['execution']} was acknowledged and is not in the log"
+            yield f"{told['operation']} of {told['execution']} was acknowledged but is not in the log"
 
 
 def whole(evidence: Evidence) -> Iterator[str]:
-    """Versions have no holes."""
+    """Versions have no gaps."""
     for execution, events in evidence.executions.items():
         if [event.version for event in events] != list(range(1, len(events) + 1)):
             yield f"{execution}: versions {[event.version for event in events]}"
 
 
 def one_end(evidence: Evidence) -> Iterator[str]:
-    """At most one recorded end per step key, one end per execution, and nothing begins after it."""
+    """There is at most one recorded end per step key and one per execution, and nothing starts after it."""
     for execution, events in evidence.executions.items():
         completed = Counter(event.step for event in events if event.name == "execution.step.completed")
         for step, count in completed.items():
@@ -301,44 +305,47 @@ def one_end(evidence: Evidence) -> Iterator[str]:
         ends = [index for index, event in enumerate(events) if event.is_end]
         after = events[ends[0] + 1 :] if ends else []
         if any(event.name not in AFTER_THE_END for event in after):
-            yield f"{execution}: events after its end: {[str(event) for event in after]}"
+            yield f"{execution}: events after it finished: {[str(event) for event in after]}"
 
 
 def all_ended(evidence: Evidence) -> Iterator[str]:
-    """Nothing is stuck: by the deadline everything had ended, and every client had seen it."""
+    """Nothing is stuck: by the deadline, every execution had finished and every client had seen that."""
     if evidence.still_open is None:
-        yield "the read model did not say what was open at the deadline"
+        yield "the read model did not report the open executions at the deadline"
     for execution, item in (evidence.still_open or {}).items():
         yield f"{execution} was {item['status']} at the deadline"
     if evidence.at_work:
-        yield f"{evidence.at_work} clients still waited at the deadline"
+        yield f"{evidence.at_work} clients were still waiting at the deadline"
     for execution, events in evidence.executions.items():
         if end_of(events) is None:
-            yield f"{execution} stands at: {events[-1]} ({len(events)} events)"
+            yield f"{execution} is stuck at: {events[-1]} ({len(events)} events)"
 
 
 def none_ahead(evidence: Evidence) -> Iterator[str]:
-    """No execution waits for an instant that only a stepped clock had."""
+    """No execution waits for a timestamp that came from a stepped clock."""
     for execution in sorted(evidence.ahead):
         events = evidence.executions[execution]
         shown = [str(event) for event in events if event.name.startswith("execution.step.")][-2:]
-        yield f"{execution} did not go on after a clock was stepped back; its last steps: {shown}"
+        yield f"{execution} did not resume after a clock was stepped back; its last steps: {shown}"
 
 
 def none_left(evidence: Evidence) -> Iterator[str]:
-    """Executions that were cancelled because nobody continued them were really waiting for their clients."""
+    """Executions that were canceled as abandoned really were waiting for their clients."""
     for execution in sorted(evidence.left):
         events = evidence.executions[execution]
         intent, names = events[0].payload, {event.name for event in events}
         waits_for_a_start = intent.get("start") == "manual" and "execution.start.requested" not in names
         waits_for_a_draft = intent.get("draft") is None and "plan.drafted" not in names
         if not (waits_for_a_start or waits_for_a_draft):
-            yield f"{execution} did not go on by itself: {[str(event) for event in events]}"
+            yield f"{execution} did not resume automatically: {[str(event) for event in events]}"
 
 
 def dispatches_stored(evidence: Evidence) -> Iterator[str]:
-    """Every call has its stored start. It is repeated for the same attempt only if its answer may
-    have been lost with a connection, and only if no person must be asked about that."""
+    """Every call has a stored start event.
+
+    A call is repeated within an attempt only if a lost connection may have dropped its response, and only if repeating
+    it needs no confirmation from a person.
+    """
     for key, notes in evidence.dispatched.items():
         started = {event.payload["attempt"] for event in evidence.starts.get(key, [])}
         calls = defaultdict(list)
@@ -347,10 +354,10 @@ def dispatches_stored(evidence: Evidence) -> Iterator[str]:
         for attempt, made in calls.items():
             where = f"{notes[0]['execution']}/{notes[0]['step']}#{attempt}"
             if attempt not in started:
-                yield f"{where} was called and its start is not in the log"
+                yield f"{where} was called but its start is not in the log"
             for again in made[1:]:
                 if evidence.action(again) not in REPEATABLE:
-                    yield f"{where} was called {len(made)} times, and may not be"
+                    yield f"{where} was called {len(made)} times but must not be repeated"
                 elif not evidence.may_be_unanswered(made[0], again):
                     yield f"{where} was called {len(made)} times without a reason"
 
@@ -370,8 +377,7 @@ def retries_stored(evidence: Evidence) -> Iterator[str]:
 
 
 def takeovers_explained(evidence: Evidence) -> Iterator[str]:
-    """A takeover follows a fault that hit the owner of the attempt, a broker, or the process that
-    took over."""
+    """A takeover follows a fault that hit the attempt's owner, a broker, or the process that took over."""
     for takeover in evidence.takeovers:
         if takeover.fault is None and takeover.began is not None:
             yield (
@@ -381,7 +387,7 @@ def takeovers_explained(evidence: Evidence) -> Iterator[str]:
 
 
 def takeovers_soon(evidence: Evidence) -> Iterator[str]:
-    """The work of a killed process goes on after `ack_wait` if nothing hinders the other processes."""
+    """A killed process's work resumes after `ack_wait` if the other processes are not disrupted."""
     within = evidence.options.ack_wait_ms / 1000 + TAKEOVER_MARGIN_S
     for takeover in evidence.takeovers:
         if takeover.is_undisturbed and takeover.since_fault_s is not None and takeover.since_fault_s > within:
@@ -389,7 +395,7 @@ def takeovers_soon(evidence: Evidence) -> Iterator[str]:
 
 
 def answers_true(evidence: Evidence) -> Iterator[str]:
-    """A stored output is the first answer to a call of the same step."""
+    """A stored output is the first response to a call for the same step."""
     for execution, events in evidence.executions.items():
         keys = {event.step: event.payload["idempotencyKey"]
                 for event in events if event.name == "execution.step.started"}  # fmt: skip
@@ -399,11 +405,11 @@ def answers_true(evidence: Evidence) -> Iterator[str]:
             output = event.payload["output"]
             called = {note["attempt"] for note in evidence.dispatched.get(output["key"], [])}
             if output["answer"] != 1 or output["key"] != keys[event.step] or output["attempt"] not in called:
-                yield f"{execution}: {event} holds an answer to something else"
+                yield f"{execution}: {event} contains the response to a different call"
 
 
 def approvals_heeded(evidence: Evidence) -> Iterator[str]:
-    """No step that needs a person was started without an approval, or after a rejection."""
+    """No step that requires approval was started without one, or after a rejection."""
     for execution, number in evidence.numbers.items():
         plan = evidence.plan(number)
         approved, refused = set(), False
@@ -417,7 +423,7 @@ def approvals_heeded(evidence: Evidence) -> Iterator[str]:
 
 
 def undone(evidence: Evidence) -> Iterator[str]:
-    """A run that failed has undone what it did, the last step first, and a run that was completed nothing."""
+    """A failed run has compensated its steps in reverse order. A completed run has compensated nothing."""
     for execution, number in evidence.numbers.items():
         ways_back = {step["id"] for step in evidence.plan(number).steps if "compensate" in step}
         events = evidence.executions[execution]
@@ -430,24 +436,24 @@ def undone(evidence: Evidence) -> Iterator[str]:
         back = [event.step for event in before if event.name == "execution.step.compensated"]
         tried = {event.step for event in before if event.name in ("execution.step.failed", "execution.step.skipped")}
         if end.name == "execution.completed" and back:
-            yield f"{execution} was completed, and has undone {back}"
+            yield f"{execution} completed but compensated {back}"
         elif end.name == "execution.failed":
             kept = [step for step in done if step not in back]
-            # What could not be undone has a step of its own that says so.
+            # A compensation that did not succeed is recorded in its own step.
             if any(not any(str(other).startswith(undoing_of(step)) for other in tried) for step in kept):
-                yield f"{execution} has failed, and not undone {kept}"
-            # What may have been done is undone too, once a person agrees.
+                yield f"{execution} failed but did not compensate {kept}"
+            # A step with an unknown outcome is also compensated, once a person confirms it.
             if [step for step in back if step in done] != [step for step in reversed(done) if step in back]:
-                yield f"{execution} has undone {back} after {done}"
+                yield f"{execution} compensated {back} after {done}"
 
 
 def undoing_of(step: str) -> str:
-    """The step that undoes another one: `each-undo-1` for `each-1`."""
+    """Returns the ID of a step's compensation: `each-undo-1` for `each-1`."""
     return re.sub(r"(-\d+)?$", r"-undo\1", step, count=1)
 
 
 def feeds_whole(evidence: Evidence) -> Iterator[str]:
-    """Every live feed had each event once and in order, through all reconnections, up to the end."""
+    """Every live feed delivered each event once and in order, across all reconnections, until the end."""
     for execution, versions in evidence.book.feeds.items():
         events = evidence.executions.get(execution, [])
         ends = [number for number, event in enumerate(events, 1) if event.is_end]
@@ -458,7 +464,7 @@ def feeds_whole(evidence: Evidence) -> Iterator[str]:
 
 
 def read_models_equal(evidence: Evidence) -> Iterator[str]:
-    """Both read models agree with the log on every execution, and with each other in every member."""
+    """Both read models agree with the log on every execution, and with each other on every field."""
     for projector, rows in evidence.read_models.items():
         for execution, events in evidence.executions.items():
             end = end_of(events)
@@ -485,12 +491,14 @@ def read_models_equal(evidence: Evidence) -> Iterator[str]:
     for projector, rows in others:
         for execution in first[1].keys() & rows.keys():
             if rows[execution] != first[1][execution]:
-                yield f"{execution}: {first[0]} says {first[1][execution]}, {projector} {rows[execution]}"
+                yield f"{execution}: {first[0]} has {first[1][execution]}, {projector} {rows[execution]}"
 
 
 def ends_explained(evidence: Evidence) -> Iterator[str]:
-    """A service or a worker ends by itself only by giving up, and only if a fault hindered it or a broker
-    shortly before. A worker may also end because its answer was too large. A broker never ends by itself."""
+    """A service or worker exits unprompted only by giving up, shortly after a fault disrupted it or a broker.
+
+    A worker may also exit because its response was too large. A broker never exits unprompted.
+    """
     for process, life in evidence.ended_by_themselves:
         if process.role == "worker" and life["code"] == CLOSED_OUT:
             continue
@@ -499,29 +507,29 @@ def ends_explained(evidence: Evidence) -> Iterator[str]:
         gave_up = process.role != "broker" and life["code"] == GAVE_UP
         if not gave_up or not evidence.faults_of(hindered, since, life["ended"]):
             at = life["ended"] - evidence.told_from
-            yield f"{process.name} ended with {life['code']} at {at:.1f} s: see {process.log}"
+            yield f"{process.name} exited with {life['code']} at {at:.1f} s: see {process.log}"
 
 
 def all_back(evidence: Evidence) -> Iterator[str]:
-    """Every service came back by itself once faults had stopped."""
+    """Every service recovered automatically after the faults stopped."""
     yield from evidence.absent
 
 
 def all_tried(evidence: Evidence) -> Iterator[str]:
-    """Every kind of fault came, something was submitted, and no part of this script failed."""
+    """Every kind of fault occurred, something was submitted, and no part of this script failed."""
     done = {record["fault"] for record in evidence.records}
     for name in evidence.kinds:
         if name not in done:
-            yield f"`{name}` did not come: give it more minutes"
+            yield f"`{name}` never occurred: increase --minutes"
     if not evidence.book.submitted:
         yield "nothing was submitted"
     yield from evidence.crashes
 
 
 def no_incidents(evidence: Evidence) -> Iterator[str]:
-    """No message was poison, and no history was corrupt or forked."""
+    """There were no poison messages, and no history was corrupt or forked."""
     for event in evidence.incidents:
-        # A clock that is stepped by an hour passes over more runs than are made up for.
+        # A clock that is stepped by an hour skips more runs than a schedule catches up on.
         if evidence.clocks_are_right or event.payload.get("code") != "SCHEDULE_MISSED":
             yield f"{event.name} {event.payload.get('code')}: {event.payload.get('cause')}"
 
@@ -532,7 +540,7 @@ def no_panics(evidence: Evidence) -> Iterator[str]:
 
 
 def replays(evidence: Evidence) -> Iterator[str]:
-    """Replay decides everything as it is recorded."""
+    """Replay reproduces every recorded decision."""
     if evidence.replay.returncode != 0:
         yield f"`controlplane replay --all` exits {evidence.replay.returncode}: {evidence.replay.stdout[-2000:]}"
 
@@ -548,7 +556,7 @@ def judge(evidence: Evidence) -> dict[str, list[str]]:
     return {check.__name__: list(check(evidence)) for check in CHECKS}
 
 
-# Figures
+# Statistics
 
 
 def histogram(seconds: Iterable[float]) -> dict[str, int]:

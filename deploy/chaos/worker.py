@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""A naive worker: it acts on every call, remembers nothing, and answers as the call's inputs say.
+"""A naive worker: it executes every call, keeps no state, and responds as the call's inputs specify.
 
-Each call goes into an append-only ledger before it is acted on, so that what was really
-dispatched can be counted, whatever becomes of this process.
+Each call is written to an append-only ledger before it is executed, so that actual dispatches can be counted even if
+this process dies.
 """
 
 import argparse
@@ -18,15 +18,15 @@ import nats
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-# The prefix of the inbox to which the executor wants its answers.
+# The prefix of the executor's reply inbox.
 CALLER_INBOX = "_INBOX_executor."
 HUGE_BYTES = 10 * 1024 * 1024
-# More than an event holds itself, and less than the limit for an answer.
+# Too large to store inline in an event, but below the response size limit.
 BIG_CHARS = 400 * 1024
-# The broker has closed the connection after this time. The process then ends with the code `CLOSED_OUT`.
+# The broker closes the connection within this time. The process then exits with the code `CLOSED_OUT`.
 CLOSED_WITHIN_S = 0.5
 CLOSED_OUT = 3
-# Longer than the time-out of the steps that are answered late.
+# Longer than the timeout of the steps that get late responses.
 LATE_S = 4.0
 
 
@@ -40,7 +40,7 @@ class Worker:
         if not message.reply.startswith(CALLER_INBOX):
             return
         request = json.loads(message.data)
-        # The last entry counts for all later attempts.
+        # The last entry applies to all later attempts.
         hows = request["inputs"].get("how") or ["ok"]
         how = hows[min(request["attempt"], len(hows)) - 1]
         self.note(request, dispatched=how, inputs=request["inputs"])
@@ -57,12 +57,12 @@ class Worker:
             "step": request["stepId"],
             **what,
         }
-        # One write, so that a kill leaves a whole line or none.
+        # Use a single write, so that a kill never leaves a partial line.
         os.write(self.ledger, (json.dumps(line) + "\n").encode())
 
     async def answer(self, message: Msg, request: dict[str, Any], how: str) -> None:
         await asyncio.sleep(request["inputs"].get("ms", 20) / 1000)
-        # The number shows which of several answers was stored.
+        # The number shows which of several responses was stored.
         output = {"key": request["idempotencyKey"], "attempt": request["attempt"], "answer": 1}
         match how:
             case "ok":
@@ -92,12 +92,11 @@ class Worker:
                 self.client._max_payload = 2 * HUGE_BYTES
                 await self.say(message, {"output": {**output, "text": "x" * HUGE_BYTES}})
                 self.note(request, answered=how)
-                # The client would send the same message again on every new connection. Only a new
-                # process can go on.
+                # The client would resend the same message on every new connection. Only a new process can recover.
                 await asyncio.sleep(CLOSED_WITHIN_S)
                 os._exit(CLOSED_OUT)
             case _:
-                raise ValueError(f"no way to answer is called {how}")
+                raise ValueError(f"unknown response mode {how}")
         self.note(request, answered=how)
 
     async def say(self, message: Msg, answer: dict[str, Any]) -> None:
@@ -127,7 +126,7 @@ async def main() -> None:
         # The same as in the demo's worker.
         ping_interval=3,
         max_outstanding_pings=2,
-        # Answers wait in this buffer while the broker is away, so there is room for huge ones.
+        # Responses wait in this buffer while the broker is down, so it must have room for huge ones.
         pending_size=4 * HUGE_BYTES,
     )
     ledger = os.open(options.ledger, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Fires each alert once, and none in a quiet hour, with Prometheus' own `promtool`.
+"""Uses Prometheus's `promtool` to check that each alert fires, and that none fires in a quiet hour.
 
-`promtool` is taken from PATH, or from Debian's package. Exit code 0: all do; 1: one does not; 2: it
-could not be done.
+`promtool` is taken from PATH or from the Debian package. Exit code 0: the check passed; 1: it failed; 2: it could not
+run.
 """
 
 import re

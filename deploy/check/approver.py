@@ -11,7 +11,7 @@ class Approver:
         context = json.loads((root / ".control-plane" / "context.json").read_text())
         self.url = context["url"]
         self.token = context["identities"]["approver"]["token"]
-        # The list lags behind the log, so it can still contain an approval that has had its vote.
+        # The list lags behind the log, so it can still contain an approval that was already voted on.
         self.voted: set[tuple[str, str]] = set()
 
     def pending(self) -> list[dict[str, Any]]:

@@ -1,5 +1,5 @@
-// Holds an AsyncAPI document against the parser of AsyncAPI itself: what it finds is printed, and
-// what is wrong by the specification ends with 1.
+// Validates an AsyncAPI document with the official AsyncAPI parser. Prints all diagnostics, and exits with code 1 if
+// the document violates the specification.
 //
 //   npm install --prefix <folder> @asyncapi/parser@3
 //   node deploy/check/asyncapi.mjs schemas/nats/asyncapi.json <folder>

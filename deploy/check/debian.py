@@ -1,4 +1,4 @@
-"""Programs from Debian's packages, for checks. They are unpacked into the cache and not installed."""
+"""Provides programs from Debian packages for checks. Packages are unpacked into the cache, not installed."""
 
 import os
 import shutil
@@ -8,11 +8,11 @@ from pathlib import Path
 
 
 class Missing(Exception):
-    """A missing program, and what a person can do about it."""
+    """A program is missing. The message explains how to get it."""
 
 
 def program(name: str, package: str) -> str:
-    """The program on PATH, else the one in the package."""
+    """Returns the program from PATH, or else from the package."""
     found = shutil.which(name)
     if found:
         return found
@@ -29,17 +29,17 @@ def unpack(package: str, into: Path) -> None:
     if not shutil.which("apt-get"):
         raise Missing(f"install the package `{package}`, so that its programs are on PATH")
     into.parent.mkdir(parents=True, exist_ok=True)
-    # The package is unpacked beside its destination and then renamed, so others see all of it or nothing.
+    # Unpack next to the destination and then rename, so that other processes never see a partial package.
     with tempfile.TemporaryDirectory(dir=into.parent) as made:
         scratch = Path(made)
         scratch.chmod(0o755)
         download = ["apt-get", "download", "--quiet", package]
         if subprocess.run(download, cwd=scratch, capture_output=True, check=False).returncode != 0:
-            # A new machine has no lists of packages yet.
+            # A new machine has no package lists yet.
             subprocess.run(["apt-get", "update", "--quiet"], capture_output=True, check=False)
             run = subprocess.run(download, cwd=scratch, capture_output=True, text=True, check=False)
             if run.returncode != 0:
-                raise Missing(f"`{package}` cannot be obtained: {run.stderr.strip()}")
+                raise Missing(f"cannot download `{package}`: {run.stderr.strip()}")
         archive = next(scratch.glob("*.deb"))
         subprocess.run(["dpkg", "--extract", archive, scratch / "unpacked"], check=True)
         (scratch / "unpacked").rename(into)

@@ -51,7 +51,7 @@ class Verdict(StrEnum):
     FORBIDDEN = "denied by policy"
 
 
-# What the model must be told. The second one is in `forbidden.cedar`.
+# The reasons that the model must receive. The second one is in `forbidden.cedar`.
 DENIALS = {Verdict.REJECTED: "nobody needs this change", Verdict.FORBIDDEN: "this tool is off limits"}
 
 
@@ -127,7 +127,7 @@ class FrameworkCheck(Check):
         self.approve_after_s = approve_after_s
         self.sandboxes = [Sandbox(root, server, "governed") for server in ("filesystem", "sqlite", "everything")]
         self.files, self.database, _ = self.sandboxes
-        # What the model was told about each pending execution, first message first.
+        # The messages that the model received about each pending execution, oldest first.
         self.notices: dict[str, list[str]] = {}
         server = model.serve(self.on_result)
         threading.Thread(target=server.serve_forever, daemon=True).start()

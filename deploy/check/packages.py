@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Builds what people install around a given binary, and tries each in an empty place.
+"""Builds the installable packages from a given binary, and tests each in a clean environment.
 
-wheel   is installed in a new environment, plays the demo, and opens what the first release stored
-chart   is rendered by Helm's own code, and held against the schemas of Kubernetes
-debian  is installed, upgraded, removed and purged on a host of its own with systemd, where every service runs
+- wheel: is installed in a new environment, runs the demo, and opens data stored by the first release
+- chart: is rendered by Helm's own code and validated against the Kubernetes schemas
+- debian: is installed, upgraded, removed and purged on a separate systemd host that runs every service
 
-`debian` needs root, debhelper, debootstrap, systemd-container and iproute2. Exit code 0: all of it works; 1:
-something does not; 2: it could not be done.
+`debian` requires root, debhelper, debootstrap, systemd-container and iproute2. Exit code 0: the check passed; 1: it
+failed; 2: it could not run.
 """
 
 import argparse
@@ -37,10 +37,10 @@ REQUIREMENTS = HERE / "packages-requirements.txt"
 KUBERNETES = "1.33"
 RELEASED = DEPLOY.parent / "shared" / "replay" / "tests" / "replay" / "released" / "a22c233.data.tar.xz"
 RELEASED_EXECUTIONS = 11
-# A rating by `systemd-analyze security`: 0 is a service that can do nothing, 10 one that can do everything.
+# The `systemd-analyze security` score, from 0 (fully restricted) to 10 (unrestricted).
 EXPOSURE_MAX = 1.5
 
-# Values that take different ways through the templates.
+# Values that exercise different branches of the templates.
 VALUES: dict[str, dict[str, Any]] = {
     "encrypted": {
         "tls": {"secret": "public"},
@@ -62,7 +62,7 @@ VALUES: dict[str, dict[str, Any]] = {
         "networkPolicy": {"callers": [{"namespaceSelector": {}}], "egress": [{"ports": [{"port": 4318}]}]},
     },
 }
-# What must not be installed by mistake.
+# Values that the chart must reject, to prevent accidental installation.
 REFUSED: dict[str, dict[str, Any]] = {
     "unencrypted tokens": {"access": {"principalsSecret": "principals"}, "broker": {"tlsSecret": "broker"}},
     "unencrypted passwords": {"access": {"principalsSecret": "principals"}, "tls": {"secret": "public"}},
@@ -82,20 +82,20 @@ END
 echo MCP_OPTIONS=--url http://127.0.0.1:8081 > /etc/control-plane/mcp.env
 systemctl enable --now control-plane.target
 """
-# The path at each port that answers with 200 where everything works.
+# For each port, a path that returns 200 when the service is healthy.
 ANSWERS = dict.fromkeys(range(8081, 8087), "/readyz") | {8090: "/.well-known/oauth-protected-resource"}
 
 
 def run(command: list[str | Path], **options: Any) -> str:
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, **options)
     if done.returncode != 0:
-        raise Failed(f"`{' '.join(map(str, command))}` ends with {done.returncode}:\n{done.stdout[-3000:]}")
+        raise Failed(f"`{' '.join(map(str, command))}` exited with code {done.returncode}:\n{done.stdout[-3000:]}")
     said: str = done.stdout
     return said
 
 
 def environment(folder: Path) -> Path:
-    """A new Python environment without pip, and its interpreter."""
+    """Creates a Python environment without pip and returns its interpreter."""
     run([sys.executable, "-m", "venv", "--without-pip", folder])
     return folder / "bin" / "python"
 
@@ -121,7 +121,7 @@ def wheel(binary: Path, root: Path) -> str:
 
 
 def released(command: Path, folder: Path, env: dict[str, str]) -> None:
-    """What the first release stored is opened, and its log replays."""
+    """Checks that data stored by the first release can be opened, and that its log replays."""
     shutil.unpack_archive(RELEASED, folder)
     data = folder / "data"
     up: list[str | Path] = [command, "up", "--data", data, "--listen", "127.0.0.1:0"]
@@ -137,7 +137,7 @@ def released(command: Path, folder: Path, env: dict[str, str]) -> None:
             known: list[str | Path] = [command, "--context", data / "context.json"]
             total = json.loads(run([*known, "--json", "execution", "list"], env=env))["total"]
             if total != RELEASED_EXECUTIONS:
-                raise Failed(f"{total} executions of the first release are left")
+                raise Failed(f"{total} executions from the first release remain")
             run([*known, "replay", "--all"], env=env)
         finally:
             process.terminate()
@@ -161,7 +161,7 @@ with helm_python.Chart.load(chart) as loaded:
             assert "one-broker:" not in file, f"a wildcard certificate cannot cover a broker's name: {file}"
             for document in filter(None, yaml.safe_load_all(file)):
                 count += 1
-                # The Gateway API is no part of Kubernetes' own schemas.
+                # The Gateway API is not part of Kubernetes' own schemas.
                 if document["kind"] != "HTTPRoute":
                     kubernetes_validate.validate(document, version, strict=True)
     for name, values in refused.items():
@@ -169,7 +169,7 @@ with helm_python.Chart.load(chart) as loaded:
             loaded.render(values, name="one")
         except helm_python.HelmError:
             continue
-        sys.exit(f"values are accepted: {name}")
+        sys.exit(f"invalid values were accepted: {name}")
 print(count)
 """
 
@@ -179,11 +179,11 @@ def chart(_binary: Path, root: Path) -> str:
     python = environment(root / "helm")
     install(python, "--no-deps", "--require-hashes", "--requirement", REQUIREMENTS)
     count = run([python, "-c", RENDER, built, KUBERNETES, json.dumps(VALUES), json.dumps(REFUSED)]).split()[-1]
-    return f"{Path(built).name}, {count} objects fit the schemas"
+    return f"{Path(built).name}, {count} objects match the schemas"
 
 
 def debian(binary: Path, root: Path) -> str:
-    # Nobody keeps these packages, so time matters more than size.
+    # These packages are discarded, so speed matters more than size.
     env = os.environ | {"DPKG_DEB_COMPRESSOR_LEVEL": "1"}
     output = run([DEPLOY / "packages" / "debian" / "build.py", "--binary", binary, "--out", root], env=env)
     packages = [Path(line) for line in output.split()]
@@ -207,12 +207,12 @@ def debian(binary: Path, root: Path) -> str:
 
 
 def live(host: Host) -> None:
-    """From an installation to a purge."""
+    """Tests the package lifecycle, from installation to purge."""
 
     def do(commands: str) -> str:
         done = host.run(commands)
         if done.returncode != 0:
-            raise Failed(f"this ends with {done.returncode}:\n{commands.strip()}\n{done.stdout[-3000:]}")
+            raise Failed(f"exit code {done.returncode}:\n{commands.strip()}\n{done.stdout[-3000:]}")
         return done.stdout
 
     def ready() -> None:
@@ -234,20 +234,20 @@ def live(host: Host) -> None:
     rated = do(f"systemd-analyze security --no-pager {units}")
     exposed = [float(number) for number in re.findall(r"Overall exposure level for \S+: ([\d.]+)", rated)]
     if len(exposed) != 8 or max(exposed) > EXPOSURE_MAX:
-        raise Failed(f"services may do more than they need: {exposed}")
+        raise Failed(f"services have more privileges than they need: {exposed}")
     before = services()
     do("apt-get install --yes --reinstall ./control-plane_*.deb")
     ready()
     after = services()
     if len(after) != 7 or before & after:
-        raise Failed(f"an upgrade does not restart every service: {before}, {after}")
+        raise Failed(f"an upgrade did not restart every service: {before}, {after}")
     do("apt-get remove --yes control-plane")
     if services():
-        raise Failed("services run on after they are removed")
+        raise Failed("services are still running after removal")
     do("apt-get purge --yes control-plane nats-server")
     left = do("ls -d /etc/control-plane /var/lib/control-plane /etc/nats-server.conf 2>/dev/null || true")
     if left:
-        raise Failed(f"a purge leaves this behind:\n{left}")
+        raise Failed(f"the purge left these files behind:\n{left}")
     # The log is evidence.
     do("test -d /var/lib/nats/jetstream")
 
@@ -276,16 +276,16 @@ def main() -> int:
     missing = [tool for tool in ("dh", *follow.TOOLS) if not shutil.which(tool)]
     if "debian" in parts:
         if os.geteuid() != 0 or missing:
-            print(f"cannot: `debian` needs root, and {', '.join(missing) or 'nothing else'}", file=sys.stderr)
+            print(f"cannot run: `debian` needs root, and {', '.join(missing) or 'nothing else'}", file=sys.stderr)
             return 2
         follow.own_mounts()
-    # SIGTERM must also end what this script has started.
+    # SIGTERM must also stop the processes that this script started.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="control-plane-packages-") as scratch:
         binary = Path(scratch) / "controlplane"
         try:
-            # Symbols of a debug build would make every package ten times as large.
+            # Debug symbols would make every package ten times larger.
             run(["strip", "-o", binary, payload.checked(given.binary)])
             with ThreadPoolExecutor() as pool:
                 tries = {pool.submit(PARTS[part], binary, folder(scratch, part)): part for part in parts}

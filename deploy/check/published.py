@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Holds what is published against what answers, with the tools of those who publish the formats.
+"""Validates the published API documents against the running API, using each format's own tools.
 
-Starts `controlplane up` on free ports, in a temporary folder, and sends what its `/openapi.json`
-and a seed make up, as an administrator and as someone who may submit: no answer may be a server's
-error (what is not there for now is none, where the document says that this is answered), have a
-status or a media type that the document does not name, or a body that does not fit. Feeds are left
-out, as they do not end. `/asyncapi.json` is held against the parser of AsyncAPI, where there is a
-Node. What is needed is installed in the temporary folder, at the versions and hashes that are
-pinned here. Ends only what it started. Exit code 0: all of it holds; 1: something does not.
+Starts `controlplane up` on free ports in a temporary folder. Sends requests generated from `/openapi.json` and a seed,
+as an administrator and as a submitter. No response may be a server error, except for temporary unavailability that the
+document specifies. Every status, media type and body must match the document. Feeds are skipped because they do not
+end. If Node is available, `/asyncapi.json` is validated with the AsyncAPI parser.
+
+Installs dependencies in the temporary folder at pinned versions and hashes, and stops only what it started. Exit code
+0: the check passed; 1: it failed.
 """
 
 import argparse
@@ -28,13 +28,13 @@ sys.dont_write_bytecode = True
 
 from check import BINARIES, Failed, Processes, environment, expect, node, run_parts  # noqa: E402
 
-# The checks without which a document would promise nothing. None of them checks that a body without a
-# required member is refused: that is left to `status_code_conformance` and the project's own tests.
+# The essential conformance checks. None of them verifies that a body without a required field is rejected.
+# `status_code_conformance` and the project's own tests cover that.
 CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
-# The phases of the short form for each identity. Requests of the submitter get further. The phase
-# `coverage`, which tries values of every kind in every place, has much the same results for both.
+# The phases of the short run for each identity. The submitter's requests reach more code. The `coverage` phase, which
+# tries every kind of value in every position, gives much the same results for both.
 IDENTITIES = {"submitter": "examples,coverage,fuzzing,stateful", "admin": "examples,fuzzing,stateful"}
-# Examples for each operation: a minute or two for all of them, or a whole night.
+# Examples per operation. A run takes a minute or two with the first value, and a whole night with the second.
 EXAMPLES, EXAMPLES_LONG = 15, 500
 WITHIN_S, WITHIN_LONG_S = 240, 4 * 3600
 INSTALLED_WITHIN_S = 300
@@ -48,16 +48,15 @@ class Check:
         self.env = environment(options.binaries, root)
 
     def run(self, command: Sequence[str | Path | int], within_s: float) -> str:
-        """Runs a command and returns its output. A command that takes too long is ended, and the
-        error has its output."""
+        """Runs a command and returns its output. On timeout, stops it and raises an error that contains the output."""
         log = self.root / "run.log"
         process = self.processes.start(list(map(str, command)), log, cwd=self.root, env=self.env)
         shown = Path(str(command[0])).name
         try:
             code = self.processes.wait(process, within_s)
         except subprocess.TimeoutExpired:
-            raise Failed(f"{shown} takes more than {within_s} s\n{log.read_text()}") from None
-        expect(code == 0, f"{shown} ends with {code}", log.read_text())
+            raise Failed(f"{shown} timed out after {within_s} s\n{log.read_text()}") from None
+        expect(code == 0, f"{shown} exited with code {code}", log.read_text())
         return log.read_text()
 
     def start(self) -> None:
@@ -65,7 +64,7 @@ class Check:
             binary = self.options.binaries / name
             expect(binary.is_file(), f"no `{name}` in {binary.parent}: cargo build --workspace --bins")
         log = self.root / "up.log"
-        # Requests about notices are answered by a notifier, which knows no destination.
+        # Requests about notifications need a notifier. This one has no destinations.
         (self.root / "notices.json").write_text('{"destinations": {}}')
         command = ["controlplane", "up", "--listen", "127.0.0.1:0", "--notices", "notices.json"]
         up = self.processes.start(command, log, cwd=self.root, env=self.env)
@@ -84,14 +83,14 @@ class Check:
             "--no-deps", "--require-hashes", "--requirement", HERE / "requirements.txt",
         ], INSTALLED_WITHIN_S)  # fmt: skip
         self.schemathesis = venv / "bin" / "schemathesis"
-        self.node = node("the parser of AsyncAPI")
+        self.node = node("the AsyncAPI parser")
         if self.node:
             for name in ("package.json", "package-lock.json"):
                 shutil.copy(HERE / name, self.root / name)
             command = ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"]
             self.run(command, INSTALLED_WITHIN_S)
 
-    # What is checked
+    # Checks
 
     def openapi(self, identity: str) -> None:
         long = self.options.long
@@ -104,14 +103,14 @@ class Check:
             "--phases", IDENTITIES["submitter" if long else identity],
         ], WITHIN_LONG_S if long else WITHIN_S)  # fmt: skip
         cases = [line.strip() for line in output.splitlines() if " generated, " in line]
-        expect(cases, "schemathesis does not say what it has sent", output)
+        expect(cases, "schemathesis did not report what it sent", output)
         print(f"         as {identity}: {cases[0]}")
 
     def asyncapi(self) -> bool:
-        """Checks the AsyncAPI document, and returns False if there is no Node for it."""
+        """Validates the AsyncAPI document. Returns False if Node is not available."""
         if self.node:
             output = self.run(["node", HERE / "asyncapi.mjs", self.root / "asyncapi.json", self.root], 60)
-            expect("error: " not in output, "the AsyncAPI document is faulty", output)
+            expect("error: " not in output, "the AsyncAPI document is invalid", output)
             print("        ", output.strip().replace("\n", "\n         "))
         return self.node
 
@@ -119,10 +118,10 @@ class Check:
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--binaries", type=Path, metavar="DIR", default=ROOT / "target" / "debug",
-        help="where `controlplane` and the services are (default: target/debug)")  # fmt: skip
-    parser.add_argument("--seed", type=int, default=11, help="of what is sent (default: 11)")
-    parser.add_argument("--long", action="store_true", help=f"{EXAMPLES_LONG} examples of each operation, for hours")
-    parser.add_argument("--examples", type=int, metavar="N", help=f"of each operation (default: {EXAMPLES})")
+        help="directory of `controlplane` and the services (default: target/debug)")  # fmt: skip
+    parser.add_argument("--seed", type=int, default=11, help="seed for the generated requests (default: 11)")
+    parser.add_argument("--long", action="store_true", help=f"{EXAMPLES_LONG} examples per operation; takes hours")
+    parser.add_argument("--examples", type=int, metavar="N", help=f"examples per operation (default: {EXAMPLES})")
     options = parser.parse_args()
     options.binaries = options.binaries.resolve()
     options.examples = options.examples or (EXAMPLES_LONG if options.long else EXAMPLES)
@@ -133,15 +132,15 @@ def main() -> int:
     options = arguments()
     with tempfile.TemporaryDirectory(prefix="published-") as root:
         check = Check(options, Path(root).resolve())
-        parts: list[tuple[str, Callable[[], bool | None]]] = [("a control plane is up", check.start)]
+        parts: list[tuple[str, Callable[[], bool | None]]] = [("the control plane is running", check.start)]
         for identity in IDENTITIES:
-            parts.append((f"OpenAPI holds for who asks as {identity}", partial(check.openapi, identity)))
-        parts.append(("AsyncAPI is what its parser reads", check.asyncapi))
+            parts.append((f"responses match the OpenAPI document as {identity}", partial(check.openapi, identity)))
+        parts.append(("the AsyncAPI document is valid", check.asyncapi))
         if run_parts(parts, check.processes):
             return 0
     long = " --long" if options.long else ""
     again = f"python3 deploy/check/published.py --seed {options.seed} --examples {options.examples}{long}"
-    print(f"to see it again: {again}", file=sys.stderr)
+    print(f"to reproduce: {again}", file=sys.stderr)
     return 1
 
 

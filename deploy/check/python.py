@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Checks every Python script with ruff and with mypy, by the rules in `.ruff.toml` and `.mypy.ini`.
+"""Checks every Python script with ruff and mypy, using the rules in `.ruff.toml` and `.mypy.ini`.
 
-Both tools are installed in a temporary folder, at the versions and hashes that are pinned here. Exit code 0: all
-scripts are clean; 1: something is not, or the tools cannot be installed.
+Both tools are installed in a temporary folder at pinned versions and hashes. Exit code 0: all scripts are clean; 1: a
+script is not, or the tools cannot be installed.
 """
 
 import subprocess
@@ -16,7 +16,7 @@ REQUIREMENTS = HERE / "python-requirements.txt"
 
 
 def scripts() -> list[str]:
-    """Every script that is in the repository or about to be."""
+    """Returns every tracked script, and untracked ones that are not ignored."""
     listed = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.py"],
         cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True,
@@ -25,7 +25,7 @@ def scripts() -> list[str]:
 
 
 def apart(names: list[str]) -> list[list[str]]:
-    """Groups without two scripts of the same name. For mypy these would be one module."""
+    """Groups the scripts so that no group has two with the same name, which mypy would treat as one module."""
     groups: list[dict[str, str]] = []
     for name in names:
         stem = Path(name).stem

@@ -1,4 +1,4 @@
-"""A folder in which one instance of a third-party server runs, and the side effects that it has there."""
+"""A folder in which one instance of a third-party server runs, used to observe its side effects."""
 
 import contextlib
 import hashlib
@@ -70,7 +70,7 @@ class Sandbox:
         return ["sh", "-c", record, "sh", str(self.folder), str(self.log), f"PATH={path}", *words]
 
     def received(self) -> list[dict[str, Any]]:
-        """The calls, prompt requests and resource reads that reached the server since the last time."""
+        """Returns the calls, prompt requests and resource reads that reached the server since the last check."""
         with self.log.open("rb") as log:
             log.seek(self.logged)
             lines = [line for line in log if line.endswith(b"\n")]

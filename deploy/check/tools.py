@@ -41,7 +41,7 @@ class Check:
             timeout=WITHIN_S, check=False,
         )  # fmt: skip
         expect(
-            done.returncode == 0, f"`{' '.join(command[:5])}` ends with {done.returncode}", done.stdout + done.stderr
+            done.returncode == 0, f"`{' '.join(command[:5])}` exit code {done.returncode}", done.stdout + done.stderr
         )
         return done.stdout
 
@@ -81,7 +81,7 @@ class Check:
         self.processes.until(bridge, log, "serving")
 
     def attach(self, key: str, command: list[str]) -> None:
-        """Attaches the MCP server that the command starts, with the two commands of the manual."""
+        """Attaches the MCP server that the command starts, using the two commands from the manual."""
         found = self.command("skill", "import", "mcp", "--install", "--key", key, "--", *command)
         expect(found["installed"], f"the skill `{key}` was not installed", json.dumps(found))
         self.bridge("mcp", key)
@@ -120,27 +120,27 @@ class ApiCheck(Check):
         self.approve()
         written = agent.answer()
         result = [written["structured"][field] for field in ("status", "body")]
-        expect(result == [201, {"text": "hello"}], "the note is not written", str(written))
+        expect(result == [201, {"text": "hello"}], "the note was not written", str(written))
 
         agent.ask("notes__writeNote", body={"text": "the power goes"})
         self.approve()
         deadline = time.monotonic() + WITHIN_S
         while "the power goes" not in self.notes.read_text():
-            expect(time.monotonic() < deadline, "the API is not called")
+            expect(time.monotonic() < deadline, "the API was not called")
             time.sleep(0.1)
         self.processes.forget(self.api)
         lost = agent.answer()
-        expect(lost["isError"] and "may have been done" in lost["text"], "nobody learns that it may be done", str(lost))
+        expect(lost["isError"] and "may have been done" in lost["text"], "no unknown outcome was reported", str(lost))
         self.attach_api(self.port)
         notes = self.notes.read_text().splitlines()
         expect(len(notes) == 2, "a note was written twice", "\n".join(notes))
         read = agent.call("notes__readNote", number=1)
-        expect(read["structured"]["body"]["text"] == "the power goes", "the API is not called again", str(read))
+        expect(read["structured"]["body"]["text"] == "the power goes", "the API was not called again", str(read))
         agent.close()
 
 
 class Agent:
-    """An agent in a process of its own. With a command, it calls the tools of the server that this starts."""
+    """An agent in a separate process. Given a command, it calls the tools of the server that the command starts."""
 
     def __init__(self, check: Check, *server: str) -> None:
         self.process = subprocess.Popen(
@@ -161,7 +161,7 @@ class Agent:
         assert self.process.stdout
         line = self.process.stdout.readline()
         if not line:
-            raise Failed("the agent has ended")
+            raise Failed("the agent exited")
         return json.loads(line)
 
     def call(self, tool: str, **arguments: Any) -> Any:

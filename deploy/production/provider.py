@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""An identity provider for tests: its documents over HTTPS, and tokens that `openssl` signs."""
+"""An identity provider for tests. It serves its documents over HTTPS and signs tokens with `openssl`."""
 
 import base64
 import functools
@@ -22,7 +22,7 @@ def openssl(*words: str | Path, given: bytes = b"") -> bytes:
 
 
 class Provider:
-    """A provider with one key. What it publishes is in a directory, as it is asked for."""
+    """A provider with one key. Its published documents are stored in a directory, under their request paths."""
 
     def __init__(self, directory: Path, issuer: str) -> None:
         self.issuer = issuer

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Looks whether the simulation finds mistakes that are made on purpose.
+"""Checks that the simulation finds deliberately planted bugs.
 
-`planted/mistakes.patch` has them: each breaks one rule at the place where it would really be broken. They
-are put into a copy of the source below `target`, which is built and searched. Exit code 0: every
-mistake is found; 1: one is not; 2: it could not be done, for example because the patch no longer fits.
+The bugs are in `planted/mistakes.patch`. Each breaks one rule at the place where a real bug would. The patch is applied
+to a copy of the source under `target`, which is then built and searched. Exit code 0: every bug was found; 1: one was
+not; 2: the check could not run, for example because the patch no longer applies.
 
-To change a mistake, or to add one: run this script, edit the copy, and run it with `--write`.
+To change or add a bug, run this script, edit the copy, and run the script again with `--write`.
 """
 
 import argparse
@@ -21,16 +21,16 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 COPY = ROOT / "target" / "planted"
 PATCH = HERE / "planted" / "mistakes.patch"
-# The list of mistakes, as a module of the crate on which all others rest.
+# The list of bugs, as a module of the crate that all other crates depend on.
 BUGS, MODULE = HERE / "planted" / "bug.rs", "shared/contracts/src/planted.rs"
 
 
 class Impossible(Exception):
-    """What could not be done and what to do about it, for a person."""
+    """The check cannot run. The message explains how to fix it."""
 
 
 def sources() -> list[str]:
-    """Files that a build needs, as they are now."""
+    """Returns the current list of files that a build needs."""
     listed = subprocess.run(
         ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
         cwd=ROOT, capture_output=True, text=True, check=True,
@@ -41,7 +41,7 @@ def sources() -> list[str]:
 def copy() -> None:
     for name in sources():
         source, target = ROOT / name, COPY / name
-        # What is the same keeps its time, so that it is not built again.
+        # Unchanged files keep their modification time, so that they are not rebuilt.
         if target.exists() and target.read_bytes() == source.read_bytes():
             continue
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -50,7 +50,7 @@ def copy() -> None:
 
 def plant() -> None:
     shutil.copyfile(BUGS, COPY / MODULE)
-    # The copy is no part of the repository that it lies in.
+    # Keep git from treating the copy as part of the enclosing repository.
     environment = {**os.environ, "GIT_CEILING_DIRECTORIES": str(COPY.parent)}
     run = subprocess.run(
         ["git", "apply", "-C1", str(PATCH)],
@@ -58,27 +58,27 @@ def plant() -> None:
     )  # fmt: skip
     if run.returncode != 0:
         raise Impossible(
-            f"{run.stderr.strip()}\nThe source has changed around a mistake: mend `{PATCH.relative_to(ROOT)}`, "
-            "or make the mistake again in the copy and run this with `--write`."
+            f"{run.stderr.strip()}\nThe source has changed around a planted bug: fix `{PATCH.relative_to(ROOT)}`, "
+            "or plant the bug again in the copy and run this script with `--write`."
         )
 
 
 def rename() -> None:
-    """Gives the crates of the copy a version of their own.
+    """Gives the copy's crates their own version.
 
-    Cargo would otherwise take them for the crates of the real source, whose next build would then contain
-    the mistakes, and would not see any later change.
+    Otherwise Cargo would confuse them with the real crates, whose next build would contain the planted bugs and miss
+    any later change.
     """
     manifest = COPY / "Cargo.toml"
     before = manifest.read_text()
     after = re.sub(r'^version = "([^"]+)"$', r'version = "\1-planted"', before, count=1, flags=re.MULTILINE)
     if after == before:
-        raise Impossible("`Cargo.toml` names no version that the copy could change")
+        raise Impossible("`Cargo.toml` has no version to change in the copy")
     manifest.write_text(after)
 
 
 def write() -> None:
-    """Takes the mistakes from the copy."""
+    """Writes the bugs in the copy to the patch."""
     parts: list[str] = []
     for name in sorted(sources()):
         if not name.endswith(".rs") or not (COPY / name).exists():
@@ -93,13 +93,13 @@ def search(arguments: list[str]) -> int:
     # The same packages and features as elsewhere, so that no dependency is built again.
     build = ["cargo", "build", "--workspace", "--bin", "simulation", "--features", "failpoints,simulation/planted"]
     if subprocess.run([*build, "--target-dir", ROOT / "target"], cwd=COPY, check=False).returncode != 0:
-        raise Impossible("the source with mistakes does not build")
+        raise Impossible("the source with the planted bugs does not build")
     return subprocess.run([ROOT / "target" / "debug" / "simulation", "planted", *arguments], check=False).returncode
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--write", action="store_true", help="take the mistakes from the copy into the patch")
+    parser.add_argument("--write", action="store_true", help="update the patch from the bugs in the copy")
     options, rest = parser.parse_known_args()
     try:
         if options.write:

@@ -77,7 +77,7 @@ class Comparison:
         headers = {"Authorization": f"Bearer {token}"}
         http = await stack.enter_async_context(httpx2.AsyncClient(headers=headers, timeout=WITHIN_S))
         url = f"{os.environ['CONTROL_PLANE_URL']}/mcp"
-        # Each service reloads the file of principals within a second.
+        # Each service reloads the principals file within a second.
         async with asyncio.timeout(WITHIN_S):
             for operation in ("action.list", "intent.submit"):
                 while (await http.post(url.replace("/mcp", f"/v1/{operation}"), json={})).status_code == UNAUTHORIZED:

@@ -1,7 +1,6 @@
-"""An agent that calls tools of a control plane, or of the server that the given command starts, with the official SDK
-of the Model Context Protocol.
+"""An agent that uses the official MCP SDK to call tools of a control plane, or of a server started by a command.
 
-Reads calls from standard input, one JSON object a line with `tool` and `arguments`, and prints each result as a line.
+Reads calls from standard input, one JSON object per line with `tool` and `arguments`. Prints each result as a line.
 """
 
 import asyncio

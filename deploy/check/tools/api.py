@@ -1,4 +1,4 @@
-"""A small HTTP API, which the check describes by `notes.yaml`. It keeps notes as lines of a file."""
+"""A small HTTP API, described by `notes.yaml`. It stores notes as lines in a file."""
 
 import json
 import sys
@@ -32,12 +32,12 @@ class Api(BaseHTTPRequestHandler):
         with NOTES.open("a") as notes:
             notes.write(json.dumps(note) + "\n")
         if note["text"] == "the power goes":
-            # The note is kept, and the answer never comes: the check kills this process meanwhile.
+            # Store the note but never respond: the check kills this process during the sleep.
             time.sleep(600)
         self.answer(201, {"text": note["text"]})
 
     def log_message(self, format: str, *args: object) -> None:
-        """Says nothing: the check reads what this process prints."""
+        """Suppresses the access log, because the check reads this process's output."""
 
 
 server = ThreadingHTTPServer(("127.0.0.1", int(sys.argv[2])), Api)
