@@ -29,7 +29,7 @@ mod contracts {
     mod subjects;
     mod wording;
 
-    /// A failure is printed with its input; no file is kept beside the tests.
+    /// Returns a configuration that prints the failing input instead of saving it to a file next to the tests.
     fn properties() -> proptest::test_runner::Config {
         proptest::test_runner::Config {
             failure_persistence: None,

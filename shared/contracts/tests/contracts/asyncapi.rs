@@ -27,14 +27,14 @@ fn target(reference: &Value) -> &'static Value {
 }
 
 #[test]
-fn every_reference_leads_somewhere() {
+fn every_reference_resolves() {
     let references = references(&DOCUMENT);
     assert!(references.len() > 500, "{}", references.len());
     for reference in &references {
         let pointer = reference.strip_prefix('#').expect(reference);
         assert!(DOCUMENT.pointer(pointer).is_some(), "{reference}");
     }
-    // Every described part is used.
+    // Every component is referenced.
     let referred: BTreeSet<&str> = references.into_iter().collect();
     for section in ["schemas", "messages", "parameters", "securitySchemes"] {
         for name in part(&format!("/components/{section}")).keys() {
@@ -44,9 +44,9 @@ fn every_reference_leads_somewhere() {
     }
 }
 
-/// `AsyncAPI` ignores members that stand beside a reference.
+/// `AsyncAPI` ignores the sibling fields of a reference.
 #[test]
-fn nothing_stands_beside_a_reference() {
+fn references_have_no_sibling_fields() {
     fn walk(value: &Value) {
         match value {
             Value::Object(members) => {
@@ -62,7 +62,7 @@ fn nothing_stands_beside_a_reference() {
 }
 
 #[test]
-fn every_event_is_a_message_that_is_received() {
+fn every_event_has_a_receive_operation() {
     for event in EventName::ALL {
         let name = format!("event.{event}");
         let operation = &part("/operations")[&name];
@@ -77,7 +77,7 @@ fn every_event_is_a_message_that_is_received() {
         assert_is(target(&message["payload"]), &event_schema(event).to_value());
         assert!(part("/channels/log/messages").contains_key(&name));
 
-        // The address fits such an event.
+        // The channel's address is a valid subject for this event.
         let id = ExecutionId::of(Uuid::nil()).to_string();
         let address = target(&operation["channel"])["address"].as_str().unwrap();
         let stored: Subject = address
@@ -94,7 +94,7 @@ fn every_event_is_a_message_that_is_received() {
 }
 
 #[test]
-fn every_operation_is_a_request_with_its_answer_and_a_refusal() {
+fn every_operation_has_a_request_a_response_and_an_error_response() {
     for operation in OperationName::ALL {
         let (entry, short) = (operation.entry(), operation.short());
         let described = &part("/operations")[&format!("operation.{short}")];
@@ -128,15 +128,15 @@ fn every_operation_is_a_request_with_its_answer_and_a_refusal() {
     }
 }
 
-/// No two parts share a name, so none has replaced another.
+/// Names are unique, so no entry has overwritten another.
 #[test]
 fn ids_are_unique() {
     let (events, operations) = (EventName::ALL.len(), OperationName::ALL.len());
-    // The other two are the inbox and the call of a skill.
+    // The other two are the inbox and the skill call.
     assert_eq!(part("/operations").len(), events + operations + 2);
-    // The log, the two kinds of answers, the inbox and the call of a skill.
+    // The other five are the log, the two kinds of replies, the inbox and the skill call.
     assert_eq!(part("/channels").len(), events + operations + 5);
-    // Requests and answers; the refusal; two modes of the inbox; a call and its four answers.
+    // Requests and responses, the error response, the inbox's two modes, and a skill call with its four replies.
     let messages = part("/components/messages");
     assert_eq!(messages.len(), events + 2 * operations + 1 + 2 + 5);
     let names = messages.values().map(|it| it["name"].as_str().unwrap());
@@ -179,7 +179,7 @@ fn each_token_in_braces_is_a_parameter() {
 }
 
 #[test]
-fn what_is_said_over_http_too_has_one_schema() {
+fn schemas_shared_with_the_http_api_are_identical() {
     let over_http = openapi::document();
     let mut shared = 0;
     for (name, schema) in part("/components/schemas") {
@@ -192,7 +192,7 @@ fn what_is_said_over_http_too_has_one_schema() {
 }
 
 #[test]
-fn workers_are_told_what_they_get_and_may_answer() {
+fn the_skill_call_and_its_valid_replies_are_documented() {
     let call = &part("/operations")["skill.call"];
     assert_eq!(call["action"], "receive");
     assert_eq!(
@@ -228,8 +228,7 @@ fn workers_are_told_what_they_get_and_may_answer() {
     }
 }
 
-/// Compares a component with a schema, apart from members that a component does not repeat and from
-/// the form of references.
+/// Asserts that a component equals a schema, ignoring the fields that components omit and the form of references.
 #[track_caller]
 fn assert_is(component: &Value, schema: &Value) {
     assert_eq!(plain(component), plain(schema));

@@ -1,4 +1,4 @@
-//! Canonical JSON as in RFC 8785, except that integers which the RFC would round keep their digits.
+//! Canonical JSON as defined by RFC 8785, except that integers that the RFC would round keep all their digits.
 
 use std::collections::BTreeMap;
 
@@ -21,8 +21,8 @@ fn refuses(text: &str, path: &str) {
     assert_eq!(refused.path, path);
 }
 
-/// Numbers that are not integral, by their bits, as ECMAScript's `String(x)` writes them; taken
-/// from a JavaScript engine.
+/// Non-integral numbers, as bit patterns, and the result of ECMAScript's `String(x)` for each, taken from a
+/// JavaScript engine.
 const ECMASCRIPT: [(u64, &str); 51] = [
     (0x3fb9_9999_9999_999a, "0.1"),
     (0xbfb9_9999_9999_999a, "-0.1"),
@@ -82,14 +82,14 @@ fn numbers_are_written_as_ecmascript_writes_them() {
     for (bits, expected) in ECMASCRIPT {
         let number = f64::from_bits(bits);
         writes(&json!(number), expected);
-        // The text also reads back as the same number.
+        // The string also parses back to the same number.
         let read: f64 = serde_json::from_str(expected).unwrap();
         assert_eq!(read.to_bits(), bits, "{expected}");
     }
 }
 
 #[test]
-fn integral_numbers_have_no_point() {
+fn integral_numbers_have_no_decimal_point() {
     writes(&json!(0), "0");
     writes(&json!(-0.0), "0");
     writes(&json!(1.0), "1");
@@ -118,7 +118,7 @@ fn a_large_integer_shares_its_digest_with_no_other_value() {
     ];
     let digests: std::collections::BTreeSet<_> = values.iter().map(value_digest).collect();
     assert_eq!(digests.len(), values.len());
-    // This is what rules 1 and 2 recorded.
+    // The digest that rules versions 1 and 2 recorded.
     let recorded = Digest::of(format!(r#"["inexact",["{id}","{id}"]]"#).as_bytes());
     assert_eq!(facts_digest(&values[0]), recorded);
     assert!(is_digest_of(&recorded, &values[0]));
@@ -127,7 +127,7 @@ fn a_large_integer_shares_its_digest_with_no_other_value() {
 
 proptest! {
     #[test]
-    fn both_versions_write_the_same_bytes_for_what_the_first_accepts(value in values()) {
+    fn both_versions_agree_on_every_value_that_version_1_accepts(value in values()) {
         prop_assert_eq!(Version::SafeIntegers.to_bytes(&value), to_bytes(&value));
     }
 }
@@ -141,13 +141,13 @@ fn version_1_rejects_integers_beyond_2_to_the_53_with_their_path() {
     refuses("-1e30", "");
     refuses("1.7976931348623157e308", "");
     refuses(r#"{"a":[1,{"b/c~d":9007199254740994.0}]}"#, "/a/1/b~1c~0d");
-    // The first number in the order of the input is reported.
+    // The first offending number in input order is reported.
     refuses(r#"{"x":{"b":{},"a":0.5,"c":1e30},"b":1e30}"#, "/x/c");
 }
 
 #[test]
 fn the_sample_of_rfc_8785_section_3_2_2() {
-    // The sample without its 1E30, which is refused here.
+    // The sample without its 1E30, which is rejected here.
     let value: Value = serde_json::from_str(
         r#"{
             "numbers": [333333333.33333329, 4.50, 2e-3, 0.000000000000000000000000001],
@@ -190,7 +190,7 @@ fn the_sample_of_rfc_8785_section_3_2_3() {
 }
 
 #[test]
-fn texts_are_escaped_no_more_than_they_must_be() {
+fn strings_are_escaped_only_where_required() {
     writes(
         &json!("\u{0}\u{8}\t\n\u{b}\u{c}\r\u{1f}\"\\/\u{7f}\u{2028}<>&é"),
         "\"\\u0000\\b\\t\\n\\u000b\\f\\r\\u001f\\\"\\\\/\u{7f}\u{2028}<>&é\"",
@@ -198,7 +198,7 @@ fn texts_are_escaped_no_more_than_they_must_be() {
 }
 
 #[test]
-fn digests_are_of_the_canonical_bytes() {
+fn digests_are_computed_over_the_canonical_bytes() {
     // printf '{"a":1,"b":[]}' | sha256sum
     let expected = "f87e4099e9be5e75094e0a4f46d3dc18a9c37429314a5a2490fb78d31e7e170c";
     let digest = Digest::of_json(&json!({ "b": [], "a": 1.0 })).unwrap();
@@ -211,7 +211,7 @@ fn digests_are_of_the_canonical_bytes() {
 }
 
 #[test]
-fn parts_are_told_apart_by_their_lengths() {
+fn length_prefixes_keep_parts_distinct() {
     let digest = |parts: &[&str]| Digest::of_parts(parts.iter().map(|part| part.as_bytes()));
     assert_ne!(digest(&["ab", "c"]), digest(&["a", "bc"]));
     assert_ne!(digest(&["ab"]), digest(&["ab", ""]));
@@ -222,9 +222,9 @@ fn parts_are_told_apart_by_their_lengths() {
     );
 }
 
-/// The output has the names of the JSON, whatever the Rust type calls them.
+/// The output uses the JSON field names, not the Rust names.
 #[test]
-fn a_type_is_written_as_its_json() {
+fn a_rust_type_is_serialized_like_its_json_value() {
     #[derive(Serialize)]
     #[serde(rename_all = "camelCase")]
     enum Kind {
@@ -250,7 +250,7 @@ fn a_type_is_written_as_its_json() {
                 first: 0.5,
             },
         ],
-        // If a member appears twice, the later one counts, as in a map.
+        // If a field appears twice, the last value wins, as in a map.
         more: [
             ("apple".to_owned(), json!(1)),
             ("b\"".to_owned(), json!({})),
@@ -270,9 +270,9 @@ fn a_type_is_written_as_its_json() {
     assert_eq!(bytes, br#"{"18446744073709551615":null,"9":1}"#);
 }
 
-/// Raw JSON is refused, because its text may have any form.
+/// Raw JSON is rejected because it is not necessarily canonical.
 #[test]
-fn json_that_is_not_read_is_refused() {
+fn raw_json_is_rejected() {
     let raw: Box<RawValue> = serde_json::from_str("{ }").unwrap();
     let refused = to_bytes(&[raw]).unwrap_err();
     assert_eq!(refused.path, "/0");
@@ -299,7 +299,7 @@ fn values() -> impl Strategy<Value = Value> {
     })
 }
 
-/// The same value, with the members of every object inserted from the last to the first.
+/// Returns the same value with the fields of every object inserted in reverse order.
 fn reversed(value: &Value) -> Value {
     match value {
         Value::Object(members) => {
@@ -320,12 +320,12 @@ proptest! {
     #![proptest_config(super::properties())]
 
     #[test]
-    fn the_bytes_do_not_depend_on_the_order_of_members(value in values()) {
+    fn the_bytes_do_not_depend_on_field_order(value in values()) {
         prop_assert_eq!(to_bytes(&value).unwrap(), to_bytes(&reversed(&value)).unwrap());
     }
 
     #[test]
-    fn reading_the_bytes_and_writing_them_again_gives_the_same(value in values()) {
+    fn canonicalization_is_idempotent(value in values()) {
         let bytes = to_bytes(&value).unwrap();
         let read: Value = serde_json::from_slice(&bytes).unwrap();
         prop_assert_eq!(to_bytes(&read).unwrap(), bytes);

@@ -39,7 +39,7 @@ fn yaml_that_json_cannot_represent_is_rejected_with_the_cause() {
         ("1: a", "the key `1` is not a string"),
         ("a: !secret x", "the tag `!secret` is not supported"),
         ("a: .inf", "not a finite number"),
-        ("a: 0.12345678901234567890123", "would be rounded"),
+        ("a: 0.12345678901234567890123", "would lose precision"),
         ("a: 1\n---\na: 2", "more than one document"),
         ("a: [1", "line"),
     ] {

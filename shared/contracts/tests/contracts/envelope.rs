@@ -1,4 +1,4 @@
-//! Events on the wire: valid headers read back, and hostile ones are refused.
+//! The wire format of events: valid headers round-trip, and malicious ones are rejected.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use uuid::Uuid;
 
 const TRACEPARENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
-/// The headers of a plain event, to be made hostile one at a time.
+/// Returns the headers of a simple valid event. Tests corrupt them one at a time.
 fn plain() -> Vec<(String, String)> {
     [
         ("ce-specversion", "1.0"),
@@ -55,7 +55,7 @@ fn read(pairs: Vec<(String, String)>) -> Result<Attributes, InvalidHeaders> {
 #[track_caller]
 fn refuses(pairs: Vec<(String, String)>) -> InvalidHeaders {
     match read(pairs) {
-        Ok(attributes) => panic!("taken as {attributes:?}"),
+        Ok(attributes) => panic!("accepted as {attributes:?}"),
         Err(error) => error,
     }
 }
@@ -85,7 +85,7 @@ fn both_spellings_of_the_content_type_are_read() {
 }
 
 #[test]
-fn values_are_percent_encoded_as_the_binding_asks() {
+fn values_are_percent_encoded_as_the_binding_requires() {
     assert_eq!(
         percent_encode("caf\u{e9} \"x\" 100%"),
         "caf%C3%A9%20%22x%22%20100%25"
@@ -123,7 +123,7 @@ fn the_brokers_own_headers_are_dropped() {
 }
 
 #[test]
-fn hostile_names_are_refused() {
+fn invalid_header_names_are_rejected() {
     for name in [
         "CE-ID",
         "Ce-Note",
@@ -144,7 +144,7 @@ fn hostile_names_are_refused() {
 }
 
 #[test]
-fn a_header_given_twice_is_refused() {
+fn a_duplicate_header_is_rejected() {
     let mut pairs = plain();
     pairs.push((
         "ce-id".to_owned(),
@@ -154,7 +154,7 @@ fn a_header_given_twice_is_refused() {
 }
 
 #[test]
-fn control_characters_in_values_are_refused() {
+fn control_characters_in_values_are_rejected() {
     for value in ["a\nce-id:1", "a\rb", "\u{0}", "a\tb", "\u{7f}"] {
         let error = refuses(with("ce-note", value));
         assert!(matches!(error, InvalidHeaders::Value { .. }), "{error}");
@@ -163,7 +163,7 @@ fn control_characters_in_values_are_refused() {
 }
 
 #[test]
-fn too_much_is_refused() {
+fn oversized_values_and_too_many_headers_are_rejected() {
     let longest = "v".repeat(HEADER_VALUE_BYTES_MAX);
     assert!(read(with("ce-note", &longest)).is_ok());
     let error = refuses(with("ce-note", &format!("{longest}v")));
@@ -177,7 +177,7 @@ fn too_much_is_refused() {
 }
 
 #[test]
-fn what_is_required_must_be_there_and_well_formed() {
+fn required_headers_must_be_present_and_well_formed() {
     for name in ["ce-specversion", "ce-id", "ce-source", "ce-type", "ce-time"] {
         assert!(
             matches!(refuses(without(name)), InvalidHeaders::Missing(missing) if missing == name)
@@ -267,7 +267,7 @@ fn sealed_events_are_chained_and_never_go_back_in_time() {
 }
 
 #[test]
-fn the_same_decision_is_sealed_in_the_same_bytes() {
+fn sealing_is_deterministic() {
     let sealed = || {
         let at = Timestamp::from_millis(5);
         let event = incident("once").into();
@@ -286,7 +286,7 @@ fn the_same_decision_is_sealed_in_the_same_bytes() {
 }
 
 #[test]
-fn the_type_in_the_headers_must_be_that_of_the_subject() {
+fn the_type_header_must_match_the_subject() {
     let event = incident("x").into();
     let (mut envelope, recorded) = seal(
         &aggregate(),
@@ -307,7 +307,7 @@ fn the_type_in_the_headers_must_be_that_of_the_subject() {
 }
 
 #[test]
-fn a_payload_that_is_not_the_events_is_undecodable() {
+fn a_payload_that_does_not_match_the_event_type_is_undecodable() {
     let event = incident("x").into();
     let at = Timestamp::from_millis(0);
     let (envelope, _) = seal(
@@ -335,7 +335,7 @@ fn a_payload_that_is_not_the_events_is_undecodable() {
 }
 
 #[test]
-fn a_large_payload_is_kept_by_its_digest_and_held_to_it() {
+fn a_large_payload_is_stored_by_digest_and_verified_against_it() {
     let event = incident(&"x".repeat(INLINE_PAYLOAD_BYTES_MAX)).into();
     let at = Timestamp::from_millis(0);
     let (mut envelope, recorded) = seal(
@@ -368,7 +368,7 @@ fn a_large_payload_is_kept_by_its_digest_and_held_to_it() {
 fn attributes() -> impl Strategy<Value = Attributes> {
     let digest = any::<[u8; 32]>().prop_map(Digest::from_bytes);
     let id = any::<u128>().prop_map(|id| EventId::of(Uuid::from_u128(id)));
-    // Names that have no meaning of their own.
+    // Names without a predefined meaning.
     let extensions = prop::collection::btree_map("x[a-z0-9]{0,10}", "\\PC{0,20}", 0..5);
     (
         id.clone(),
@@ -404,14 +404,14 @@ proptest! {
     #![proptest_config(super::properties())]
 
     #[test]
-    fn attributes_read_back(attributes in attributes()) {
+    fn attributes_round_trip(attributes in attributes()) {
         let headers = attributes.to_headers();
         prop_assert_eq!(Attributes::from_headers(&headers), Ok(attributes));
         prop_assert_eq!(Headers::from_wire(headers.iter()), Ok(headers));
     }
 
     #[test]
-    fn encoded_values_are_plain_ascii_and_come_back(text in ".*") {
+    fn encoded_values_are_printable_ascii_and_round_trip(text in ".*") {
         let encoded = percent_encode(&text);
         prop_assert!(encoded.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'"'));
         prop_assert_eq!(percent_decode(&encoded), Some(text));

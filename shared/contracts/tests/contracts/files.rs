@@ -1,11 +1,11 @@
-//! The schemas of files that people and models write: plan drafts, manifests, policy bundles.
+//! The schemas of files that users and models write: plan drafts, manifests and policy bundles.
 
 use contracts::{bundle::Bundle, draft::Draft, manifest::SkillManifest};
 use expect_test::expect_file;
 use serde_json::{Value, json};
 
 #[test]
-fn schemas_are_as_committed() {
+fn schemas_match_the_committed_files() {
     let written = |schema: Value| format!("{schema:#}\n");
     expect_file!["../../../../schemas/files/draft.json"].assert_eq(&written(Draft::schema()));
     expect_file!["../../../../schemas/files/manifest.json"]
@@ -14,7 +14,7 @@ fn schemas_are_as_committed() {
 }
 
 #[test]
-fn the_files_of_the_demo_fit_them() {
+fn the_demo_files_match_the_schemas() {
     let (drafts, manifests) = (Draft::schema(), SkillManifest::complete_schema());
     for text in [
         include_str!("../../../../deploy/demo/skills/support.accounts.json"),
@@ -32,7 +32,7 @@ fn the_files_of_the_demo_fit_them() {
 }
 
 #[test]
-fn a_misspelt_member_is_found() {
+fn a_misspelled_field_is_detected() {
     let draft = json!({ "steps": [{ "id": "say", "uses": "core.echo/echo", "whit": {} }] });
     let fault = jsonschema::validate(&Draft::schema(), &draft).unwrap_err();
     assert!(fault.to_string().contains("whit"), "{fault}");

@@ -1,13 +1,13 @@
-//! The hash of an event covers everything that is stored. Anyone can recompute the vectors here.
+//! An event's hash covers everything that is stored. These test vectors can be recomputed independently.
 
 use contracts::{
     envelope::{Envelope, Headers},
     subject::Subject,
 };
 
-/// SHA-256 of `cp.event.v1\n`, the subject, `\n`, each header as `name:value\n` sorted by name,
-/// `\n`, the payload. Computed apart from this code, with Python's hashlib; the input of the first
-/// as a shell would write it:
+/// The SHA-256 of `cp.event.v1\n`, the subject, `\n`, each header as `name:value\n` sorted by name, `\n`, and the
+/// payload. The vectors were computed independently of this code, with Python's hashlib. To compute the first in a
+/// shell:
 ///
 /// ```text
 /// printf 'cp.event.v1\n%s\nce-datacontenttype:application/msgpack\nce-id:5f1c2b3a-0000-5000-8000-000000000001\nce-source:/control-plane/intake\nce-specversion:1.0\nce-time:2026-01-02T03:04:05.678Z\nce-type:controlPlane.intent.received\n\n\x81\xa1a\x01' \
@@ -63,13 +63,13 @@ fn hash(subject: &str, headers: Vec<(&str, &str)>, payload: &[u8]) -> String {
 }
 
 #[test]
-fn hashes_are_those_of_the_committed_vectors() {
+fn hashes_match_the_committed_vectors() {
     assert_eq!(hash(FIRST_SUBJECT, first(), b"\x81\xa1a\x01"), FIRST);
     assert_eq!(hash(CHAINED_SUBJECT, chained(), b""), CHAINED);
 }
 
 #[test]
-fn a_referred_payload_is_hashed_by_its_reference() {
+fn an_external_payload_is_hashed_by_its_reference() {
     let mut headers = chained();
     // printf large | sha256sum
     let reference = "sha256:d35c416a85b807e9b5384915d6ebb4a9f7352713efd89857b45a242f473728a9";
@@ -78,7 +78,7 @@ fn a_referred_payload_is_hashed_by_its_reference() {
 }
 
 #[test]
-fn the_order_of_headers_on_the_wire_and_the_brokers_own_do_not_matter() {
+fn header_order_and_broker_headers_do_not_affect_the_hash() {
     let mut headers = chained();
     headers.reverse();
     headers.insert(3, ("Nats-Expected-Last-Subject-Sequence", "0"));
@@ -86,7 +86,7 @@ fn the_order_of_headers_on_the_wire_and_the_brokers_own_do_not_matter() {
 }
 
 #[test]
-fn another_subject_is_another_hash() {
+fn the_subject_affects_the_hash() {
     for other in [
         "controlPlane.acme.execution.29.0198f3a0-0000-7000-8000-000000000001.2.intent.received",
         "controlPlane.acmf.execution.29.0198f3a0-0000-7000-8000-000000000001.1.intent.received",
@@ -97,7 +97,7 @@ fn another_subject_is_another_hash() {
 }
 
 #[test]
-fn every_bit_of_the_payload_is_in_the_hash() {
+fn every_bit_of_the_payload_affects_the_hash() {
     let payload = b"\x81\xa1a\x01";
     for bit in 0..payload.len() * 8 {
         let mut flipped = *payload;
@@ -109,7 +109,7 @@ fn every_bit_of_the_payload_is_in_the_hash() {
 }
 
 #[test]
-fn every_header_is_in_the_hash() {
+fn every_header_affects_the_hash() {
     for index in 0..chained().len() {
         let mut dropped = chained();
         let (name, value) = dropped.remove(index);
@@ -142,7 +142,7 @@ fn every_header_is_in_the_hash() {
 }
 
 #[test]
-fn what_stands_in_a_header_cannot_pass_for_payload() {
+fn a_header_cannot_be_confused_with_the_payload() {
     let mut moved = first();
     moved.push(("zz", "1"));
     assert_ne!(

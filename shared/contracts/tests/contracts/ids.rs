@@ -1,4 +1,4 @@
-//! Identifiers and instants: malformed ones are refused where they are parsed.
+//! Identifiers and timestamps: malformed values are rejected during parsing.
 
 use std::{fmt::Display, str::FromStr};
 
@@ -19,7 +19,7 @@ const DIGEST: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b78
 fn takes<T: FromStr + Display>(texts: &[&str]) {
     for text in texts {
         let Ok(parsed) = text.parse::<T>() else {
-            panic!("`{text}` is refused");
+            panic!("`{text}` was rejected");
         };
         assert_eq!(parsed.to_string(), *text);
     }
@@ -28,7 +28,7 @@ fn takes<T: FromStr + Display>(texts: &[&str]) {
 #[track_caller]
 fn refuses<T: FromStr>(texts: &[&str]) {
     for text in texts {
-        assert!(text.parse::<T>().is_err(), "`{text}` is taken");
+        assert!(text.parse::<T>().is_err(), "`{text}` was accepted");
     }
 }
 
@@ -63,7 +63,7 @@ fn a_workspace_is_one_subject_token() {
 }
 
 #[test]
-fn names_hold_what_they_say() {
+fn names_accept_only_their_documented_characters_and_lengths() {
     takes::<StepId>(&["refund", "Step_1-b", &"s".repeat(64)]);
     refuses::<StepId>(&["", "a.b", "a/b", "a b", "é", "a\n", &"s".repeat(65)]);
     takes::<PrincipalId>(&["ada", "ada@example.org", "svc:planner+1", &"p".repeat(128)]);
@@ -87,7 +87,7 @@ fn names_hold_what_they_say() {
 }
 
 #[test]
-fn a_run_counts_from_one() {
+fn run_numbers_start_at_one() {
     takes::<RunId>(&[&format!("{UUID}:1"), &format!("{UUID}:4294967295")]);
     let refused = ["0", "01", "+1", "-1", "", "1:1", "4294967296", " 1", "1 "];
     for number in refused {
@@ -97,7 +97,7 @@ fn a_run_counts_from_one() {
 }
 
 #[test]
-fn a_pin_names_key_version_and_content() {
+fn a_pin_consists_of_a_key_a_version_and_a_digest() {
     takes::<Pin>(&[&format!("support.desk@1.4.0#{DIGEST}")]);
     refuses::<Pin>(&[
         "",
@@ -112,7 +112,7 @@ fn a_pin_names_key_version_and_content() {
 }
 
 #[test]
-fn a_digest_is_64_lower_case_digits() {
+fn a_digest_is_64_lowercase_hexadecimal_digits() {
     takes::<Digest>(&[DIGEST]);
     refuses::<Digest>(&[
         "",
@@ -133,7 +133,7 @@ fn json_is_parsed_as_strictly_as_text() {
 }
 
 #[test]
-fn a_refusal_is_short_and_printable() {
+fn a_parse_error_is_short_and_printable() {
     let hostile = "\u{1b}[31m".repeat(1000);
     let message = hostile.parse::<ExecutionId>().unwrap_err().to_string();
     assert!(
@@ -143,7 +143,7 @@ fn a_refusal_is_short_and_printable() {
 }
 
 #[test]
-fn a_plan_id_is_of_its_execution_and_its_hash() {
+fn a_plan_id_is_derived_from_its_execution_and_its_hash() {
     let execution: ExecutionId = UUID.parse().unwrap();
     let hash: Digest = DIGEST.parse().unwrap();
     // UUIDv5: SHA-1 of the execution's 16 bytes and the hash's 32.
@@ -154,7 +154,7 @@ fn a_plan_id_is_of_its_execution_and_its_hash() {
 }
 
 #[test]
-fn an_instant_has_three_decimals_and_is_in_utc() {
+fn a_timestamp_is_formatted_in_utc_with_three_decimals() {
     let written = |text: &str| text.parse::<Timestamp>().map(|at| at.to_string());
     assert_eq!(
         written("2026-01-02T03:04:05.678Z").unwrap(),
@@ -182,23 +182,23 @@ proptest! {
     #![proptest_config(super::properties())]
 
     #[test]
-    fn instants_read_back_and_sort_as_their_texts(a in any::<i64>(), b in any::<i64>()) {
+    fn timestamps_round_trip_and_sort_like_their_strings(a in any::<i64>(), b in any::<i64>()) {
         let (a, b) = (Timestamp::from_millis(a), Timestamp::from_millis(b));
         prop_assert_eq!(a.to_string().parse::<Timestamp>(), Ok(a));
         prop_assert_eq!(a.cmp(&b), a.to_string().cmp(&b.to_string()));
     }
 
     #[test]
-    fn later_by_is_undone_by_since(at in 0_i64..4_000_000_000_000, ms in 0_u64..1_000_000_000) {
+    fn since_ms_is_the_inverse_of_plus_ms(at in 0_i64..4_000_000_000_000, ms in 0_u64..1_000_000_000) {
         let at = Timestamp::from_millis(at);
         prop_assert_eq!(at.plus_ms(ms).since_ms(at), ms);
         prop_assert_eq!(at.since_ms(at.plus_ms(ms)), 0);
     }
 }
 
-/// People approve a skill by its name as they see it.
+/// Approvers identify a skill by its visible name.
 #[test]
-fn a_skill_key_holds_nothing_that_cannot_be_seen() {
+fn a_skill_key_contains_no_invisible_characters() {
     takes::<SkillKey>(&["orders.refund", "заказ", "注文.返金", "naïve"]);
     refuses::<SkillKey>(&[
         "orders\u{ad}.refund",
@@ -213,9 +213,9 @@ fn a_skill_key_holds_nothing_that_cannot_be_seen() {
     ]);
 }
 
-/// A pin that is too long for the buffer of short texts takes another path.
+/// A pin that is too long for the short-string buffer takes a different code path.
 #[test]
-fn a_long_pin_reads_back() {
+fn a_long_pin_round_trips() {
     let (key, digest) = ("k".repeat(200), Digest::of(b""));
     let pin: Pin = format!("{key}@1.0.0#{digest}").parse().unwrap();
     let written = serde_json::to_value(&pin).unwrap();

@@ -1,4 +1,4 @@
-//! Instants as text: the form in which they are printed, and every form that is accepted.
+//! Timestamps as strings: the output format, and all accepted input formats.
 
 use contracts::time::Timestamp;
 use proptest::prelude::*;
@@ -10,7 +10,7 @@ fn check(text: &str, ms: Option<i64>) {
 }
 
 #[test]
-fn the_own_form_and_the_others_are_the_same_instants() {
+fn the_output_format_and_equivalent_formats_parse_to_the_same_time() {
     check("1970-01-01T00:00:00.000Z", Some(0));
     check("2026-12-01T05:04:03.021Z", Some(1_796_101_443_021));
     check("2026-12-01T05:04:03.0210Z", Some(1_796_101_443_021));
@@ -22,7 +22,7 @@ fn the_own_form_and_the_others_are_the_same_instants() {
 }
 
 #[test]
-fn what_is_no_instant_is_refused_in_the_own_form_too() {
+fn invalid_timestamps_are_rejected_even_in_the_output_format() {
     for text in [
         "2026-02-29T00:00:00.000Z",
         "2026-13-01T00:00:00.000Z",
@@ -41,11 +41,11 @@ fn what_is_no_instant_is_refused_in_the_own_form_too() {
 
 proptest! {
     #[test]
-    fn what_is_printed_is_read_back(ms in -62_167_219_200_000_i64..=253_402_300_799_999) {
+    fn formatted_timestamps_round_trip(ms in -62_167_219_200_000_i64..=253_402_300_799_999) {
         let text = Timestamp::from_millis(ms).to_string();
         prop_assert_eq!(text.len(), 24);
         prop_assert_eq!(text.parse::<Timestamp>().unwrap().as_millis(), ms);
-        // Any longer fraction takes the general parser.
+        // A longer fraction is handled by the general parser.
         let longer = format!("{}0Z", text.trim_end_matches('Z'));
         prop_assert_eq!(longer.parse::<Timestamp>().unwrap().as_millis(), ms);
     }

@@ -76,7 +76,7 @@ fn tokens_are_compared_stream_by_stream() {
 }
 
 #[test]
-fn streams_have_the_names_of_the_log() {
+fn stream_ids_map_to_jetstream_stream_names() {
     assert_eq!(StreamId::Log(0).name(), "CONTROL_PLANE_00");
     assert_eq!(StreamId::Log(63).name(), "CONTROL_PLANE_63");
     assert_eq!(StreamId::Catalogue.name(), "CONTROL_PLANE_CATALOGUE");
@@ -93,21 +93,21 @@ proptest! {
     #![proptest_config(super::properties())]
 
     #[test]
-    fn a_token_reads_back(positions in positions()) {
+    fn a_token_round_trips(positions in positions()) {
         prop_assert_eq!(positions.to_string().parse::<Positions>(), Ok(positions.clone()));
         let json = serde_json::to_value(&positions).unwrap();
         prop_assert_eq!(serde_json::from_value::<Positions>(json).unwrap(), positions);
     }
 
     #[test]
-    fn a_reader_that_advances_covers_what_it_covered(before in positions(), next in positions()) {
+    fn advancing_a_reader_never_loses_a_covered_position(before in positions(), next in positions()) {
         let mut after = before.clone();
         next.iter().for_each(|position| after.advance(position));
         prop_assert!(after.covers(&before) && after.covers(&next));
     }
 
     #[test]
-    fn any_other_text_is_refused_or_is_the_one_spelling(text in "v1(\\.[0-9c]{1,3}-[0-9a-f]{1,4}){0,3}") {
+    fn any_string_is_either_rejected_or_canonical(text in "v1(\\.[0-9c]{1,3}-[0-9a-f]{1,4}){0,3}") {
         if let Ok(positions) = text.parse::<Positions>() {
             prop_assert_eq!(positions.to_string(), text);
         }

@@ -1,5 +1,4 @@
-//! JSON from callers, workers and people: it is read completely, or refused with the place of the
-//! fault.
+//! JSON from clients, workers and users is either parsed without loss or rejected with the location of the error.
 
 use contracts::canonical::decimal;
 use contracts::canonical::reading::{Reader, Unreadable, places, text};
@@ -10,7 +9,7 @@ fn read(json: &str) -> Result<Value, Unreadable> {
     Reader::INPUT.value(json.as_bytes())
 }
 
-/// Code, line and path of each fault.
+/// Returns the code, line and path of each error.
 fn faults(reader: Reader, json: &str) -> Vec<String> {
     match reader.value(json.as_bytes()) {
         Ok(_) => Vec::new(),
@@ -31,7 +30,7 @@ fn is_no_json(json: &str, why: &str) {
 }
 
 #[test]
-fn members_that_stand_twice_are_named_all_at_once_with_their_lines() {
+fn all_duplicate_fields_are_reported_with_their_lines() {
     let json = r#"{
   "with": { "amountMinor": 1000,
             "amountMinor": 100000 },
@@ -55,7 +54,7 @@ fn members_that_stand_twice_are_named_all_at_once_with_their_lines() {
 }
 
 #[test]
-fn a_whole_number_is_an_integer_however_it_is_spelt() {
+fn a_whole_number_is_an_integer_in_any_notation() {
     for (spelt, value) in [
         ("20000.0", json!(20000)),
         ("2e4", json!(20000)),
@@ -73,7 +72,7 @@ fn a_whole_number_is_an_integer_however_it_is_spelt() {
 }
 
 #[test]
-fn every_digit_arrives_or_the_number_is_refused() {
+fn a_number_keeps_every_digit_or_is_rejected() {
     for kept in [
         "0.1",
         "1.10",
@@ -83,7 +82,7 @@ fn every_digit_arrives_or_the_number_is_refused() {
         "1.7976931348623157e308",
         "1e22",
         "100000000000000000000",
-        // Integers that others would round are refused where a canonical form is made.
+        // Integers that other parsers would round are rejected later, during canonicalization.
         "9007199254740993",
         "18446744073709551615",
     ] {
@@ -103,7 +102,7 @@ fn every_digit_arrives_or_the_number_is_refused() {
             ["NUMBER_NOT_EXACT 1 "],
             "{lost}"
         );
-        // Replies of workers keep such a number as a tagged string.
+        // Worker replies preserve such a number as a tagged string.
         assert_eq!(faults(Reader::ANSWER, lost), [""; 0], "{lost}");
         assert_eq!(faults(Reader::FOREIGN, lost), [""; 0], "{lost}");
     }
@@ -116,9 +115,9 @@ fn every_digit_arrives_or_the_number_is_refused() {
 }
 
 #[test]
-fn what_a_person_took_for_json_is_refused_with_its_cause_and_line() {
-    is_no_json("", "it is empty, at line 1, column 0");
-    let comment = "JSON has no comments; leave this one out";
+fn common_json_mistakes_are_reported_with_their_cause_and_line() {
+    is_no_json("", "the document is empty, at line 1, column 0");
+    let comment = "JSON does not allow comments; remove the comment";
     is_no_json("{ // why\n}", &format!("{comment}, at line 1, column 3"));
     is_no_json(
         "{\"a\": 1, # why\n}",
@@ -128,10 +127,10 @@ fn what_a_person_took_for_json_is_refused_with_its_cause_and_line() {
         "{\"a\": 1\n/* why */}",
         &format!("{comment}, at line 2, column 1"),
     );
-    let fence = "a Markdown fence is no JSON; leave out the lines that begin with ```";
+    let fence = "a Markdown code fence is not valid JSON; remove the lines that start with ```";
     is_no_json("```json\n{}\n```", &format!("{fence}, at line 1, column 1"));
     is_no_json("{}\n```", &format!("{fence}, at line 2, column 1"));
-    let yaml = "this looks like YAML; write it as JSON";
+    let yaml = "the document appears to be YAML; convert it to JSON";
     for text in [
         "steps:\n  - id: a",
         "---\nsteps: []",
@@ -143,18 +142,24 @@ fn what_a_person_took_for_json_is_refused_with_its_cause_and_line() {
             "{refused}"
         );
     }
-    let quotes = "texts and names stand in straight double quotes";
+    let quotes = "strings and field names must be enclosed in straight double quotes";
     for text in ["{'a': 1}", "{“a”: 1}", "{\"a\": ‘b’}"] {
         let refused = read(text).unwrap_err().to_string();
         assert!(refused.starts_with(quotes), "{refused}");
     }
     for number in ["NaN", "Infinity", "-Infinity"] {
         let refused = read(&format!("[{number}]")).unwrap_err().to_string();
-        assert!(refused.starts_with("JSON has no such number"), "{refused}");
+        assert!(
+            refused.starts_with("JSON does not support NaN or Infinity"),
+            "{refused}"
+        );
     }
     for word in ["True", "None", "undefined"] {
         let refused = read(&format!("[{word}]")).unwrap_err().to_string();
-        assert!(refused.starts_with("write `true`"), "{refused}");
+        assert!(
+            refused.starts_with("invalid literal; use `true`"),
+            "{refused}"
+        );
     }
     is_no_json("{\"a\": 1,}", "trailing comma, at line 1, column 9");
     // On the wire, only one encoding is allowed.
@@ -164,13 +169,13 @@ fn what_a_person_took_for_json_is_refused_with_its_cause_and_line() {
         .collect();
     let refused = Reader::INPUT.value(&utf16).unwrap_err().to_string();
     assert!(
-        refused.starts_with("it is in UTF-16; send UTF-8"),
+        refused.starts_with("the document is encoded in UTF-16; send UTF-8"),
         "{refused}"
     );
 }
 
 #[test]
-fn a_file_is_read_in_the_encoding_that_it_names() {
+fn a_file_is_decoded_according_to_its_byte_order_mark() {
     let clean = "{\"name\": \"Zoë 🙂\"}\r\n";
     let utf16 = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> {
         format!("\u{feff}{clean}")
@@ -188,15 +193,15 @@ fn a_file_is_read_in_the_encoding_that_it_names() {
     }
     assert_eq!(read("\u{feff}{}").unwrap(), json!({}));
     let refused = |bytes: &[u8]| text::decoded(bytes).unwrap_err().to_string();
-    assert!(refused(b"{\n\"name\": \"Zo\xeb\"}").starts_with("line 2 is not in UTF-8"));
+    assert!(refused(b"{\n\"name\": \"Zo\xeb\"}").starts_with("line 2 is not valid UTF-8"));
     assert!(refused(b"{\0}\0").contains("UTF-16 without a byte-order mark"));
     assert!(refused(b"\0{\0}").contains("UTF-16 without a byte-order mark"));
-    assert!(refused(b"\xff\xfe{").contains("does not go on so"));
-    assert!(refused(b"\xff\xfe\0\0{\0\0\0").contains("does not go on so"));
+    assert!(refused(b"\xff\xfe{").contains("is not valid UTF-16"));
+    assert!(refused(b"\xff\xfe\0\0{\0\0\0").contains("is not valid UTF-16"));
 }
 
 #[test]
-fn a_place_is_found_again_by_its_line() {
+fn a_json_pointer_is_mapped_to_its_line() {
     let json = "{\n  \"a\": [\n    1,\n    { \"b/c\": 2 }\n  ],\n  \"d\": {\n  }\n}";
     for (pointer, line) in [
         ("", 1),
@@ -204,7 +209,7 @@ fn a_place_is_found_again_by_its_line() {
         ("/a/0", 3),
         ("/a/1/b~1c", 4),
         ("/d", 6),
-        // The line where the missing member would be.
+        // The line where the missing field would be.
         ("/d/e/f", 6),
         ("/a/10", 2),
     ] {
@@ -215,9 +220,9 @@ fn a_place_is_found_again_by_its_line() {
 proptest! {
     #![proptest_config(super::properties())]
 
-    /// A number is accepted from any program that writes doubles as their shortest text.
+    /// Numbers are accepted from any client that writes doubles in their shortest form.
     #[test]
-    fn what_programs_write_is_read(number in any::<f64>()) {
+    fn doubles_in_common_output_formats_are_accepted(number in any::<f64>()) {
         prop_assume!(number.is_finite());
         for text in [
             json!(number).to_string(),
@@ -232,7 +237,7 @@ proptest! {
     }
 
     #[test]
-    fn whatever_the_bytes_it_is_answered(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
+    fn arbitrary_bytes_never_cause_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..64)) {
         let _ = Reader::INPUT.value(&bytes).map_err(|refused| refused.to_string());
         let _ = text::decoded(&bytes).map_err(|refused| refused.to_string());
     }
@@ -254,7 +259,7 @@ fn long_numbers_survive_a_round_trip() {
 }
 
 #[test]
-fn no_string_of_a_user_is_taken_for_a_number() {
+fn a_user_string_is_never_mistaken_for_a_number() {
     let tag = decimal::TAG;
     for reader in [Reader::INPUT, Reader::LARGE_INPUT, Reader::ANSWER] {
         let escaped = format!("\"\\u0024{}1\"", tag.trim_start_matches('$'));

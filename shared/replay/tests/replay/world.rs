@@ -1,5 +1,4 @@
-//! A control plane in one process: the deciders of all services over the log in memory, and a
-//! clock that a test moves.
+//! An in-process control plane: the deciders of all services, an in-memory log, and a clock that the test controls.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -57,19 +56,19 @@ pub struct World {
     catalogue: Catalogue,
     /// The broker's clock.
     now: Timestamp,
-    /// The errors of the services' clocks, in milliseconds.
+    /// The skew of each service's clock, in milliseconds.
     wrong: BTreeMap<Service, i64>,
     /// The executor's incarnation.
     owner: Incarnation,
-    /// True after a restart, when every wake-up comes again to the new executor.
+    /// True after a restart, when all timers are redelivered to the new executor.
     restarted: bool,
-    /// The wake-up that is being driven.
+    /// The event that triggered the current decision.
     wake: Option<EventId>,
     /// Attempts that the executor has dispatched.
     dispatched: Vec<Arc<StepStarted>>,
 }
 
-/// The point at which a process pauses after it has asked for its facts.
+/// The point at which a process pauses after loading its facts.
 #[derive(Clone, Copy)]
 pub enum Pause {
     BeforeDeciding,
@@ -108,7 +107,7 @@ pub fn execution(number: u128) -> ExecutionId {
 }
 
 impl World {
-    /// A world in which the default bundle is active, and the skill `orders` is installed under its trust.
+    /// Creates a world in which the default bundle is active and the trusted skill `orders` is installed.
     pub async fn new(streams: u8) -> Self {
         let now: Timestamp = START.parse().unwrap();
         let journal = MemoryJournal::new(StreamCount::try_new(streams).unwrap(), now);
@@ -141,7 +140,7 @@ impl World {
         self.journal.advance(self.now);
     }
 
-    /// Sets the clock of a service wrong.
+    /// Sets the skew of a service's clock.
     pub fn step_clock(&mut self, service: Service, ms: i64) {
         self.wrong.insert(service, ms);
     }
@@ -151,7 +150,7 @@ impl World {
         Timestamp::from_millis(self.now.as_millis() + wrong)
     }
 
-    /// The time of a service's decision: its clock, but never before the last event.
+    /// Returns the timestamp of a service's decision: its current time, but never earlier than the last event.
     fn instant<A: Aggregate>(&self, service: Service, state: &A) -> Timestamp {
         let clock = self.clock(service);
         state.head().map_or(clock, |head| head.time.max(clock))
@@ -161,7 +160,7 @@ impl World {
         self.now.plus_ms(ms)
     }
 
-    /// Restarts the executor, which then gets every wake-up again.
+    /// Restarts the executor, which causes all timers to be redelivered.
     pub fn restart_executor(&mut self) {
         let number = self.owner.uuid().as_u128();
         self.owner = Incarnation::of(Uuid::from_u128(number + 1));
@@ -169,13 +168,13 @@ impl World {
         self.dispatched.clear();
     }
 
-    /// Simulates a passing fault, after which the executor goes on but has forgotten the calls that
-    /// it dispatched.
+    /// Simulates a transient error, after which the executor continues but has lost track of the calls that it
+    /// dispatched.
     pub fn lose_sight(&mut self) {
         self.dispatched.clear();
     }
 
-    /// Lets a moment pass, and returns the time on intake's clock.
+    /// Advances the time slightly and returns the time on intake's clock.
     fn tick(&mut self) -> Timestamp {
         self.pass(7);
         self.clock(Service::Intake)
@@ -259,7 +258,7 @@ impl World {
         self.follow_catalogue().await;
     }
 
-    /// Holds back everything in the workspace.
+    /// Places a hold on the whole workspace.
     pub async fn hold(&mut self) {
         let place = |holds: &Holds, by: &Actor, now| {
             hold::place(holds, &HoldScope::All, by, Some("a bad day"), now)
@@ -355,7 +354,7 @@ impl World {
             .collect()
     }
 
-    /// Lets planner, verifier and executor continue until nothing is due and no worker answers.
+    /// Runs the planner, verifier and executor until nothing is due and no worker responds.
     pub async fn rest(&mut self, id: ExecutionId, mut worker: Worker) {
         let aggregate = AggregateId::execution(workspace(), id);
         let mut state: Execution = self.state(&aggregate).await;
@@ -381,7 +380,7 @@ impl World {
         }
     }
 
-    /// The events that are due, with their service and the time of the decision.
+    /// Returns the events that are due, with the deciding service and the decision's timestamp.
     async fn decide(&mut self, state: &Execution) -> Option<(Service, Vec<Event>, Timestamp)> {
         let now = self.instant(Service::Planner, state);
         let planned = planning::decide(state, &self.catalogue, now);
@@ -398,7 +397,7 @@ impl World {
         (!driven.is_empty()).then_some((Service::Executor, driven, now))
     }
 
-    /// Evaluates as the verifier does: it loads the budgets that a verdict needs, and stores their events first.
+    /// Evaluates as the verifier does: loads the budgets that a verdict needs, and stores their events first.
     pub async fn judge(&mut self, state: &Execution, now: Timestamp) -> Vec<Event> {
         let aggregate = |id| AggregateId::budget(workspace(), &id);
         let mut budgets = Budgets::new();
@@ -447,7 +446,7 @@ impl World {
             Pause::BeforeDeciding => self.decide(&state).await,
             Pause::BeforeAppending => before,
         };
-        let (service, events, now) = due.expect("nothing is due");
+        let (service, events, now) = due.expect("no decision is due");
         self.store(&aggregate, state, events, service, now).await;
     }
 
@@ -510,7 +509,7 @@ impl World {
         })
     }
 
-    /// A dispatched attempt of this execution that has an outcome, with the outcome.
+    /// Removes and returns a dispatched attempt of this execution that has an outcome, together with that outcome.
     fn brought(
         &mut self,
         state: &Execution,
@@ -543,13 +542,13 @@ impl World {
         None
     }
 
-    /// Moves the clock to the next instant that the execution waits for.
+    /// Advances the clock to the execution's next timer.
     pub async fn wait(&mut self, id: ExecutionId) {
         let state = self.execution(id).await;
         let waits = waits::of_executor(&state, &self.catalogue);
         let planner = waits::of_planner(&state);
         let due = waits.iter().chain(&planner).map(|wait| wait.due).min();
-        self.until(due.expect("nothing is waited for"));
+        self.until(due.expect("the execution has no pending timer"));
     }
 }
 
@@ -560,7 +559,7 @@ fn started(event: &Event) -> Option<Arc<StepStarted>> {
     }
 }
 
-/// The wake-ups that led to the attempts still under way.
+/// Returns the events that triggered the attempts still in flight.
 fn wakes(state: &Execution) -> BTreeSet<EventId> {
     let run = state.known().and_then(Known::run);
     let steps = run.into_iter().flat_map(|run| run.steps.values());
