@@ -1,4 +1,4 @@
-//! Data directories that released versions wrote.
+//! Data directories written by released versions.
 
 use std::process::Command;
 
@@ -14,7 +14,7 @@ async fn opens_and_replays(release: &str, executions: u64, key: &str) {
         .status();
     assert!(unpacked.unwrap().success());
     let world = World::up_in(directory).await;
-    // Its schedule may have submitted more since.
+    // The stored schedule may have submitted more executions since then.
     let listed = world.ask(&["execution", "list"])["total"].as_u64().unwrap();
     assert!(listed >= executions, "{listed}");
     let report = world.ask(&["replay", "--all"]);

@@ -1,4 +1,4 @@
-//! Policies, which decide what may run, and skills, which a trusted publisher must have signed.
+//! Policies, which decide what may run, and skills, which must be signed by a trusted publisher.
 
 use std::{fs, path::Path};
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::{asking::wait_until, world::World};
 
 #[tokio::test]
-async fn a_skill_is_installed_only_if_someone_trusted_signed_it() {
+async fn a_skill_is_installed_only_if_a_trusted_publisher_signed_it() {
     let world = World::up().await;
     let manifest = world.directory.path().join("skill.json");
     fs::write(&manifest, serde_json::to_vec(&sample()).unwrap()).unwrap();
@@ -41,7 +41,7 @@ async fn a_skill_is_installed_only_if_someone_trusted_signed_it() {
     assert_eq!(untrusted.code, 1);
     assert!(untrusted.err.contains("KEY_UNTRUSTED"), "{}", untrusted.err);
 
-    // The context has the key of the publisher that the manifest names.
+    // The context has the key of the manifest's publisher.
     let signed = path("signed.json");
     world.ask(&["skill", "sign", &manifest, "--out", &signed]);
     let artifact = world.type_in(&["skill", "install", &signed, "--artifact", &key]);
@@ -55,7 +55,7 @@ async fn a_skill_is_installed_only_if_someone_trusted_signed_it() {
     assert_eq!(installed["verified"], true);
     let position = installed["position"].as_str().unwrap();
 
-    // A publisher's name may have dots.
+    // A publisher ID may contain dots.
     let keys = world.path("keys");
     fs::copy(keys.join("development.pem"), keys.join("acme.mail.pem")).unwrap();
     let mut dotted: Value = serde_json::from_slice(&fs::read(&manifest).unwrap()).unwrap();
@@ -89,11 +89,11 @@ async fn a_bundle_is_written_changed_and_activated() {
     let again = world.type_in(&["policy", "default", "--write", bundle_path]);
     assert_eq!(
         again.code, 2,
-        "what may have been changed is not overwritten"
+        "files that may have been edited are not overwritten"
     );
 
     let hello = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
-    // The unchanged bundle is the active one. Without the rule that permits reads, nothing runs.
+    // The unchanged bundle is already active. Without the policy that permits reads, nothing runs.
     world.ask(&["policy", "activate", bundle_path]);
     fs::remove_file(bundle.join("reads.cedar")).unwrap();
     world.ask(&["policy", "activate", bundle_path]);
@@ -118,7 +118,7 @@ async fn a_bundle_is_written_changed_and_activated() {
     fs::create_dir(&nothing).unwrap();
     let empty = world.type_in(&["policy", "activate", nothing.to_str().unwrap()]);
     assert_eq!(empty.code, 0, "{}", empty.err);
-    assert!(empty.out.contains("everything is denied"), "{}", empty.out);
+    assert!(empty.out.contains("denies everything"), "{}", empty.out);
     let denied = world.type_in(&["intent", "submit", "Hello", "--draft", hello, "--watch"]);
     assert_eq!(denied.code, 1);
     assert!(denied.out.contains("POLICY_BLOCKED"), "{}", denied.out);
@@ -132,7 +132,7 @@ async fn a_bundle_is_written_changed_and_activated() {
 }
 
 #[tokio::test]
-async fn a_bundle_is_tried_on_what_is_on_record_before_it_decides() {
+async fn a_bundle_is_simulated_against_recorded_executions_before_activation() {
     let world = World::up().await;
     let hello = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
     let id = world.submit(&["Say hello", "--draft", hello]);
@@ -146,11 +146,15 @@ async fn a_bundle_is_tried_on_what_is_on_record_before_it_decides() {
     let checked = world.ask(&["policy", "check", &bundle]);
     assert_eq!(
         checked["hash"], active,
-        "it is the same when it is read again"
+        "the hash is unchanged after writing and reading the bundle"
     );
     let same = world.type_in(&["policy", "simulate", &bundle]);
     assert_eq!(same.code, 0, "{}", same.err);
-    assert!(same.out.contains("1 execution, 0 of them"), "{}", same.out);
+    assert!(
+        same.out.contains("1 execution, 0 with a different result"),
+        "{}",
+        same.out
+    );
 
     fs::remove_file(Path::new(&bundle).join("reads.cedar")).unwrap();
     let otherwise = world.type_in(&["policy", "simulate", &bundle]);
@@ -160,7 +164,7 @@ async fn a_bundle_is_tried_on_what_is_on_record_before_it_decides() {
     let still = world.ask(&["policy", "get"]);
     assert_eq!(still["summary"]["hash"], active, "nothing was activated");
 
-    // An earlier bundle is activated again by its hash.
+    // An earlier bundle is reactivated by its hash.
     world.ask(&["policy", "activate", &bundle]);
     let back = world.ask(&["policy", "activate", active]);
     assert_eq!(back["hash"], active);
@@ -171,9 +175,9 @@ async fn a_bundle_is_tried_on_what_is_on_record_before_it_decides() {
     assert!(faulty.out.contains("/policies/bad.cedar"), "{}", faulty.out);
 }
 
-/// Three of a kind run by themselves, and a person is told why they are asked about the fourth.
+/// Three steps run automatically, and the approver sees why the fourth requires approval.
 #[tokio::test]
-async fn a_limit_that_is_used_up_asks_a_person() {
+async fn an_exhausted_budget_requires_approval() {
     let world = World::up().await;
     let bundle = world.directory.path().join("bundle");
     let path = bundle.to_str().unwrap();
@@ -193,7 +197,7 @@ async fn a_limit_that_is_used_up_asks_a_person() {
         unless { context has limits.greetings && context.limits.greetings.count <= 3 };"#;
     fs::write(bundle.join("limits.cedar"), enough).unwrap();
     let checked = world.type_in(&["policy", "check", path]);
-    let told = "`greetings` counts `core.echo` of each actor in each month (Europe/Berlin)";
+    let told = "`greetings` counts `core.echo` per actor per month (Europe/Berlin)";
     assert!(checked.out.contains(told), "{}", checked.out);
     world.ask(&["policy", "activate", path]);
 

@@ -1,4 +1,4 @@
-//! `service`: a service does the same whether the command runs it or its own binary.
+//! `service`: a service behaves the same whether it is run through the CLI or as its own binary.
 
 use std::{os::unix::process::CommandExt as _, process::Command, time::Duration};
 
@@ -10,12 +10,12 @@ use testkit::{
 
 use crate::world::{STOP_WITHIN, World, directory, type_in};
 
-/// Runs a program, and returns its exit code and what it printed.
+/// Runs a program and returns its exit code and output.
 fn answer(program: &str, before: &[&str], words: &[&str]) -> (Option<i32>, String, String) {
     let output = Command::new(binary(program))
         .args(before)
         .args(words)
-        // A service without a broker gives up at once.
+        // A service without a broker exits immediately.
         .env("CONTROL_PLANE_NATS_URL", "none://")
         .output()
         .unwrap();
@@ -28,7 +28,7 @@ fn answer(program: &str, before: &[&str], words: &[&str]) -> (Option<i32>, Strin
 }
 
 #[test]
-fn it_answers_like_the_binary_of_that_name() {
+fn a_service_subcommand_behaves_like_the_standalone_binary() {
     for service in Service::ALL {
         let name = service.as_str();
         for words in [&["--help"][..], &["-V"], &["--port", "8080"], &["now"]] {
@@ -39,12 +39,12 @@ fn it_answers_like_the_binary_of_that_name() {
         let (alone, _, _) = answer(name, &[], &[]);
         let (within, _, said) = answer("controlplane", &["service", name], &[]);
         assert_eq!((alone, within), (Some(1), Some(1)), "{said}");
-        assert!(said.contains(&format!("{name} ends")), "{said}");
+        assert!(said.contains(&format!("{name} is exiting")), "{said}");
     }
 }
 
 #[tokio::test]
-async fn it_serves_until_it_is_told_to_stop() {
+async fn a_service_runs_until_it_is_terminated() {
     let server = NatsServer::start(ServerOptions::default()).await;
     let installed = type_in(&["install", "--nats-url", &server.url()]);
     assert_eq!(installed.code, 0, "{}", installed.err);
@@ -57,7 +57,7 @@ async fn it_serves_until_it_is_told_to_stop() {
     };
     let mut typed = Command::new(binary("controlplane"));
     typed.args(["service", "planner"]);
-    // A link to the command that has the name of a service is that service.
+    // A link to the CLI that is named after a service runs that service.
     let mut linked = Command::new(binary("controlplane"));
     linked.arg0("/usr/bin/planner");
     for (name, command) in [("typed", typed), ("linked", linked)] {
@@ -75,9 +75,9 @@ async fn it_serves_until_it_is_told_to_stop() {
     }
 }
 
-/// The services within the command are built with the same features as their own binaries.
+/// The services embedded in the CLI are built with the same features as their standalone binaries.
 #[tokio::test]
-async fn a_test_can_kill_it_at_a_named_place() {
+async fn an_embedded_service_aborts_at_a_failpoint() {
     let directory = directory();
     let mark = directory.path().join("reached");
     let world = World::up_told(&[
@@ -87,6 +87,6 @@ async fn a_test_can_kill_it_at_a_named_place() {
     .await;
     let hello = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
     let id = world.submit(&["Say hello", "--draft", hello]);
-    world.process().line("`executor` ended (signal: 6").await;
+    world.process().line("`executor` exited (signal: 6").await;
     assert_eq!(world.type_in(&["execution", "watch", &id]).code, 0);
 }

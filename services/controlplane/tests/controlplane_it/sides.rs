@@ -1,4 +1,4 @@
-//! Two workspaces with everything that the test knows of them, and the requests that are possible in each.
+//! The test's state for each of two workspaces, and the requests that can be made in each.
 
 use std::{
     cell::RefCell,
@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use crate::doors::{Newcomer, Said};
 
-/// The roles of the people in each workspace, with their options of `user add`. A person's name is
-/// the role and the marker of the workspace.
+/// The roles of the users in each workspace, with their `user add` options. A user's name is the role followed by
+/// the workspace's marker.
 pub const ROLES: [(&str, &[&str]); 4] = [
     ("submitter", &["--role", "submitter"]),
     ("approver", &["--role", "approver"]),
@@ -19,31 +19,30 @@ pub const ROLES: [(&str, &[&str]); 4] = [
     ("reporter", &["--role", "worker"]),
 ];
 
-/// A workspace, and everything that the test knows of it.
+/// A workspace and the test's state for it.
 pub struct Side {
     pub workspace: &'static str,
-    /// A word that is in every text, every name of a person and every document of the workspace,
-    /// and nowhere else.
+    /// A word that appears in every string, user name and document of this workspace, and nowhere else.
     pub marker: &'static str,
-    /// The key of the workspace's skill. It has no marker, because the other workspace asks for it by name.
+    /// The key of the workspace's skill. It has no marker, because the other workspace requests it by name.
     pub skill: &'static str,
     pub chance: RefCell<Chance>,
     pub executions: RefCell<Vec<Ids>>,
     pub policy: RefCell<String>,
-    /// Places where this workspace's marker was found. The marker of the other workspace would be
-    /// found there too.
+    /// The locations where this workspace's marker was found. A leaked marker from the other workspace would be
+    /// detected there too.
     pub marked: RefCell<BTreeSet<String>>,
     /// Operations that were tried on objects of the other workspace.
     pub foreign: RefCell<BTreeSet<OperationName>>,
 }
 
-/// Ids that an operation may name.
+/// IDs that an operation can refer to.
 #[derive(Debug, Clone)]
 pub struct Ids {
     pub execution: String,
     pub intent: String,
     pub plan: String,
-    /// The block of the step that waits for a vote.
+    /// The block ID of the step that is pending approval.
     pub block: String,
     pub skill: String,
     pub policy: String,
@@ -51,7 +50,7 @@ pub struct Ids {
 }
 
 impl Ids {
-    /// Every id, with the placeholder that replaces it.
+    /// Returns every ID with the placeholder that replaces it.
     pub fn named(&self) -> [(&str, &str); 7] {
         [
             (&self.execution, "<execution>"),
@@ -65,7 +64,7 @@ impl Ids {
     }
 }
 
-/// Pseudo-random numbers that follow from a seed.
+/// A seeded pseudo-random number generator.
 pub struct Chance(u64);
 
 impl Chance {
@@ -138,13 +137,13 @@ impl Side {
         self.chance.borrow_mut().below(bound)
     }
 
-    /// An execution of this workspace, drawn at random.
+    /// Returns a random execution of this workspace.
     pub fn any(&self) -> Ids {
         let number = self.below(self.executions.borrow().len());
         self.executions.borrow()[number].clone()
     }
 
-    /// Ids that no object has.
+    /// Returns IDs that no object has.
     pub fn nowhere(&self) -> Ids {
         let mut chance = self.chance.borrow_mut();
         let (execution, intent, plan) = (chance.id(), chance.id(), chance.id());
@@ -160,14 +159,14 @@ impl Side {
         }
     }
 
-    /// Checks that a text has nothing of the other workspace, and notes whether it has this
+    /// Checks that a string contains nothing from the other workspace, and records whether it contains this
     /// workspace's marker.
     #[track_caller]
     pub fn looks_through(&self, other: &Self, text: &str, what: &dyn std::fmt::Display) {
         for secret in [other.marker, other.workspace] {
             assert!(
                 !text.contains(secret),
-                "`{}` heard `{secret}` of the other workspace: {what}\n{text}",
+                "`{}` received `{secret}` from the other workspace: {what}\n{text}",
                 self.workspace
             );
         }
@@ -177,9 +176,9 @@ impl Side {
     }
 }
 
-/// Requests about the objects in `about`, which may belong to this workspace, to the other one, or
-/// to nobody. The objects in `own` belong to this workspace.
-#[expect(clippy::too_many_lines, reason = "each operation has its row")]
+/// Returns requests about the objects in `about`, which may belong to this workspace, belong to the other one, or
+/// not exist. The objects in `own` belong to this workspace.
+#[expect(clippy::too_many_lines, reason = "the list covers every operation")]
 pub fn asked_of(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, OperationName, Value)> {
     let Ids {
         execution,
@@ -411,7 +410,7 @@ pub fn asked_of(side: &Side, about: &Ids, own: &Ids) -> Vec<(&'static str, Opera
     ]
 }
 
-/// Operations that name no existing object, or create one. They cannot be tried on objects of the
+/// Operations that create an object or do not refer to an existing one. They cannot be tried on objects of the
 /// other workspace.
 pub const NAMES_NOTHING: [OperationName; 18] = [
     OperationName::IntentSubmit,
@@ -434,7 +433,7 @@ pub const NAMES_NOTHING: [OperationName; 18] = [
     OperationName::HealthGet,
 ];
 
-/// Requests whose answers contain the names and texts that an execution of this workspace was given.
+/// Returns requests whose responses contain the names and text submitted with an execution of this workspace.
 pub fn telling(own: &Ids) -> Vec<(OperationName, Value)> {
     let execution = &own.execution;
     vec![
@@ -451,7 +450,8 @@ pub fn telling(own: &Ids) -> Vec<(OperationName, Value)> {
     ]
 }
 
-/// An answer in which placeholders replace the ids, so that answers about different objects can be compared.
+/// Returns a response with its IDs replaced by placeholders, so that responses about different objects can be
+/// compared.
 pub fn told(said: &Said, ids: &Ids) -> (u16, Value, BTreeMap<String, String>) {
     let mut body = said.body.clone();
     body.as_object_mut().unwrap().remove("position");
@@ -460,7 +460,7 @@ pub fn told(said: &Said, ids: &Ids) -> (u16, Value, BTreeMap<String, String>) {
         text = text.replace(id, name);
     }
     let mut headers = said.headers.clone();
-    // These headers differ for every answer.
+    // These headers differ for every response.
     for name in ["date", "content-length", "etag"] {
         headers.remove(name);
     }

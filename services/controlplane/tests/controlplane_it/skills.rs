@@ -1,4 +1,4 @@
-//! A skill's way through real services: refused, installed, pinned, disabled.
+//! The lifecycle of a skill in real services: rejected, installed, pinned and disabled.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{asking::wait_until, world::World};
 
-/// A manifest that Node.js signed with an RSA key, and the trust in its publisher.
+/// Returns a manifest signed by Node.js with an RSA key, and the trust settings for its publisher.
 fn foreign() -> (Value, Value) {
     let table = include_str!("../../../../shared/skills/tests/skills/foreign/cases.json");
     let mut table: Value = serde_json::from_str(table).unwrap();
@@ -24,7 +24,7 @@ fn write(world: &World, name: &str, value: &Value) -> String {
     path.to_str().unwrap().to_owned()
 }
 
-/// Activates the shipped bundle with this trust.
+/// Activates the default bundle with these trust settings.
 fn trust(world: &World, trust: &Value) {
     let bundle = world.directory.path().join("bundle");
     world.ask(&["policy", "default", "--write", bundle.to_str().unwrap()]);
@@ -35,7 +35,7 @@ fn trust(world: &World, trust: &Value) {
     world.ask(&["policy", "activate", bundle.to_str().unwrap()]);
 }
 
-/// The events of skills in the log.
+/// Returns the skill events in the log.
 fn events_of_skills(world: &World) -> Vec<Value> {
     let export = world.directory.path().join("log.jsonl");
     world.ask(&["events", "export", "--output", export.to_str().unwrap()]);
@@ -48,7 +48,7 @@ fn events_of_skills(world: &World) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn what_was_rejected_stands_in_nobodys_way() {
+async fn a_rejected_manifest_does_not_block_the_genuine_one() {
     let world = World::up().await;
     let (genuine, trusted) = foreign();
     trust(&world, &trusted);
@@ -57,10 +57,14 @@ async fn what_was_rejected_stands_in_nobodys_way() {
     let forged = write(&world, "forged.json", &forged);
     let genuine_file = write(&world, "genuine.json", &genuine);
 
-    // `skill verify` gives the same report as an installation, but nothing is recorded.
+    // `skill verify` reports the same results as an installation, but records nothing.
     let looked = world.type_in(&["skill", "verify", &forged]);
     assert_eq!(looked.code, 1);
-    for part in ["SIGNATURE_INVALID", "publisher      holds", "does not hold"] {
+    for part in [
+        "SIGNATURE_INVALID",
+        "publisher      holds",
+        "signature      failed",
+    ] {
         assert!(looked.out.contains(part), "{part}: {}", looked.out);
     }
     let looked = world.ask(&["skill", "verify", &genuine_file]);
@@ -88,7 +92,7 @@ async fn what_was_rejected_stands_in_nobodys_way() {
     assert_eq!(installed["verified"], true);
     assert_eq!(installed["manifestDigest"], looked["manifestDigest"]);
 
-    // The same version with other content is refused, whoever signed it.
+    // The same version with different content is rejected, regardless of who signed it.
     let conflict = world.type_in(&["skill", "install", &forged]);
     assert_eq!(conflict.code, 1);
     assert!(
@@ -103,7 +107,7 @@ async fn what_was_rejected_stands_in_nobodys_way() {
 }
 
 #[tokio::test]
-async fn a_plan_is_pinned_to_content_and_a_disabled_skill_stops_it_before_the_next_step() {
+async fn a_plan_pins_skill_content_and_stops_before_a_step_whose_skill_is_disabled() {
     let world = World::up().await;
     let (manifest, trusted) = foreign();
     trust(&world, &trusted);
@@ -111,9 +115,9 @@ async fn a_plan_is_pinned_to_content_and_a_disabled_skill_stops_it_before_the_ne
     let installed = world.ask(&["skill", "install", &manifest]);
     let digest = installed["manifestDigest"].as_str().unwrap();
 
-    // In mode `assist` a person approves every step, so the skill can be disabled before the first
-    // step starts. That step takes longer than a second, because the next step may start on a
-    // catalogue that was confirmed within the last second.
+    // In `assist` mode every step requires approval, so the skill can be disabled before the first step starts.
+    // That step takes more than a second, because the next step may start based on a catalog confirmed within the
+    // last second.
     let draft = r#"{"steps":[
         {"id":"wait","uses":"core.wait/wait","with":{"ms":1500}},
         {"id":"weather","uses":"acme.weather/read","needs":["wait"],"with":{}}]}"#;

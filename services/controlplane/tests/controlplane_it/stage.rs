@@ -1,5 +1,5 @@
-//! Brings executions to the state that a test needs. The control plane has a bundle, a skill, and a
-//! worker that does what the step's action says.
+//! Puts executions into the state that a test needs. The control plane has a bundle, a skill, and a worker whose
+//! behavior is selected by the step's action.
 
 use std::{
     collections::BTreeMap,
@@ -26,12 +26,12 @@ use crate::doors::{Doors, Newcomer, PATIENCE, WORKSPACE};
 
 const SIGNER: [u8; 32] = [7; 32];
 
-/// The skill whose actions the worker knows. The bundle trusts its publisher.
+/// The skill that the worker serves. The bundle trusts its publisher.
 pub const SKILL: &str = "test.desk";
 const PUBLISHER: &str = "test";
 const PROVENANCE: &str = "ci:test/desk";
 
-/// Principals in addition to the three that `up` makes, with their options of `user add`.
+/// Principals in addition to the three that `up` creates, with their `user add` options.
 const NEWCOMERS: [(&str, &[&str]); 7] = [
     ("reporter", &["--role", "worker"]),
     ("both", &["--role", "submitter", "--role", "approver"]),
@@ -42,7 +42,7 @@ const NEWCOMERS: [(&str, &[&str]); 7] = [
     ("busy", &["--role", "viewer"]),
 ];
 
-/// Policies for a vote that expires within seconds, and for a vote that only one person has.
+/// Policies for an approval that expires within seconds, and for one that only a single approver can give.
 const POLICIES: &str = r#"
 @id("at-once")
 @reason("who votes does so at once")
@@ -57,13 +57,13 @@ permit (principal, action == Action::"runAssisted", resource == SkillAction::"te
 
 pub struct Stage {
     pub doors: Doors,
-    /// Tokens of steps that are to be completed later, by execution.
+    /// The tokens of steps that will be completed asynchronously, by execution.
     tokens: Arc<Mutex<BTreeMap<String, String>>>,
     _worker: Guest,
     _notices: TempDir,
 }
 
-/// A step that waits for votes.
+/// A step that is pending approval.
 #[derive(Debug, Clone)]
 pub struct Blocked {
     pub execution: String,
@@ -73,7 +73,7 @@ pub struct Blocked {
 }
 
 impl Blocked {
-    /// An approval of the step that names the plan, the inputs and the block.
+    /// Returns an approval of the step that includes the plan hash, the inputs digest and the block ID.
     pub fn approval(&self, by: &str) -> Value {
         json!({
             "executionId": self.execution, "stepId": self.step, "approvedBy": by,
@@ -90,7 +90,7 @@ impl Stage {
             id: id.to_owned(),
             may,
         });
-        // Somebody answers requests about notices, and knows no destination.
+        // Run a notifier with no destinations, so that notification requests get a response.
         let folder = tempfile::tempdir().unwrap();
         let notices = folder.path().join("notices.json");
         std::fs::write(&notices, r#"{"destinations": {}}"#).unwrap();
@@ -132,8 +132,7 @@ impl Stage {
         json!({ "executionId": said.text("executionId"), "intentId": said.text("intentId") })
     }
 
-    /// Submits an intent to be started by hand, waits for its verdict, and returns `executionId`
-    /// and `planId`.
+    /// Submits an intent with a manual start, waits for its verdict, and returns `executionId` and `planId`.
     pub async fn judged(&self, input: Value) -> Value {
         let mut input = input;
         input["start"] = json!("manual");
@@ -144,7 +143,7 @@ impl Stage {
         json!({ "executionId": execution, "planId": verified["planId"] })
     }
 
-    /// Submits a step that waits for a vote. Without an action the step is an echo in mode `assist`.
+    /// Submits a step that requires approval. Without an action, the step is an echo in `assist` mode.
     pub async fn blocked(&self, action: Option<&str>) -> Blocked {
         self.blocked_for("submitter", action).await
     }
@@ -166,7 +165,7 @@ impl Stage {
         }
     }
 
-    /// An execution that waits for the signal `go`.
+    /// Creates an execution that is waiting for the signal `go`.
     pub async fn awaiting_signal(&self) -> String {
         let step = json!({ "id": "only", "uses": "core.signal/wait", "with": { "name": "go" } });
         let then = json!({ "id": "then", "uses": "core.wait/wait", "with": { "ms": 600_000 } });
@@ -179,7 +178,7 @@ impl Stage {
         execution.to_owned()
     }
 
-    /// The run of an execution whose step failed.
+    /// Creates an execution whose step fails, and returns its run ID.
     pub async fn failed(&self) -> String {
         let ids = self.submitted(&intent(&desk("fail"))).await;
         let execution = ids["executionId"].as_str().unwrap();
@@ -188,7 +187,7 @@ impl Stage {
         format!("{execution}:1")
     }
 
-    /// An execution that has run to its end.
+    /// Creates an execution and waits for it to complete.
     pub async fn completed(&self) -> String {
         let ids = self.submitted(&intent(&echo())).await;
         let execution = ids["executionId"].as_str().unwrap();
@@ -197,7 +196,7 @@ impl Stage {
         execution.to_owned()
     }
 
-    /// An execution that waits for a draft from outside: `executionId` and `intentId`.
+    /// Creates an execution that is waiting for an external draft, and returns `executionId` and `intentId`.
     pub async fn awaiting_draft(&self) -> Value {
         let words = json!({ "workspaceId": WORKSPACE, "text": "nobody knows how" });
         let ids = self.submitted(&words).await;
@@ -207,7 +206,7 @@ impl Stage {
         ids
     }
 
-    /// Revokes a principal's tokens, and waits until intake and the projector refuse them.
+    /// Revokes a principal's tokens and waits until intake and the projector reject them.
     pub async fn is_gone(&self, who: &str) {
         self.doors
             .world
@@ -215,12 +214,12 @@ impl Stage {
         let until = Instant::now() + PATIENCE;
         for operation in [OperationName::ExecutionList, OperationName::ExecutionCancel] {
             while self.doors.ask(who, operation, &json!({})).await.status != 401 {
-                assert!(Instant::now() < until, "`{who}` is still let in");
+                assert!(Instant::now() < until, "`{who}` can still authenticate");
             }
         }
     }
 
-    /// Starts a step that its worker accepts and completes later, and returns a report of its success.
+    /// Starts a step that its worker accepts for asynchronous completion, and returns a success report for it.
     pub async fn accepted(&self) -> Value {
         let ids = self.submitted(&intent(&desk("later"))).await;
         let execution = ids["executionId"].as_str().unwrap();
@@ -229,7 +228,7 @@ impl Stage {
         self.report(execution)
     }
 
-    /// A report of success for the last attempt that the worker received.
+    /// Returns a success report for the last attempt that the worker received.
     pub fn report(&self, execution: &str) -> Value {
         let token = self.tokens.lock().unwrap()[execution].clone();
         json!({
@@ -239,7 +238,7 @@ impl Stage {
     }
 }
 
-/// The worker's answer to a call, which depends on the action.
+/// Returns the worker's response to a call, which depends on the action.
 fn work(
     tokens: &Mutex<BTreeMap<String, String>>,
     headers: &[(String, String)],
@@ -275,7 +274,7 @@ pub fn echo() -> Value {
     ] })
 }
 
-/// An echo that a person must approve.
+/// Returns an echo intent that requires approval.
 #[must_use]
 pub fn assisted() -> Value {
     let mut input = intent(&echo());
@@ -290,7 +289,7 @@ pub fn desk(action: &str) -> Value {
     ] })
 }
 
-/// The shipped bundle, with the policies for the skill and trust in the publishers of [`FOREIGN`].
+/// Returns the default bundle, extended with the skill's policies and trust in the publishers of [`FOREIGN`].
 #[must_use]
 pub fn bundle() -> Bundle {
     let mut bundle = trusting();
@@ -303,7 +302,7 @@ pub fn bundle() -> Bundle {
     bundle
 }
 
-/// The shipped bundle, with trust in the publisher that signs in these tests.
+/// Returns the default bundle, extended to trust the publisher that signs in these tests.
 #[must_use]
 pub fn trusting() -> Bundle {
     let mut bundle = policy::shipped::default_bundle();
@@ -319,17 +318,17 @@ pub fn trusting() -> Bundle {
     bundle
 }
 
-/// Manifests that Node.js signed, most with one fault each, and the trust in their publishers.
+/// Manifests signed by Node.js, most with a single defect, and the trust settings for their publishers.
 static FOREIGN: LazyLock<Value> = LazyLock::new(|| {
     let table = include_str!("../../../../shared/skills/tests/skills/foreign/cases.json");
     serde_json::from_str(table).unwrap()
 });
 
-/// The installation of a manifest from [`FOREIGN`], by its name.
+/// Returns a request to install the named manifest from [`FOREIGN`].
 pub fn foreign(name: &str) -> Value {
     let cases = FOREIGN["cases"].as_array().unwrap();
     let case = cases.iter().find(|case| case["name"] == name);
-    let case = case.unwrap_or_else(|| panic!("no manifest is called `{name}`"));
+    let case = case.unwrap_or_else(|| panic!("no manifest named `{name}`"));
     json!({
         "skillKey": case["skillKey"], "version": case["version"],
         "artifactDigest": case["artifactDigest"], "manifest": case["manifest"],

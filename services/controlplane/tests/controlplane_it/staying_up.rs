@@ -1,4 +1,4 @@
-//! `up` keeps its processes running, and leaves none behind however it ends.
+//! `up` keeps its processes running, and leaves none behind regardless of how it exits.
 
 use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt as _, path::Path};
 
@@ -9,7 +9,7 @@ use testkit::process::Process;
 const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
 
 #[tokio::test]
-async fn stopped_it_leaves_no_process_and_started_again_it_has_the_same_keys_and_log() {
+async fn stopping_leaves_no_processes_and_restarting_keeps_the_keys_and_log() {
     let mut world = World::up().await;
     // The processes are `up` itself, the broker and five services.
     assert_eq!(world.processes().len(), 7, "{:?}", world.processes());
@@ -28,7 +28,7 @@ async fn stopped_it_leaves_no_process_and_started_again_it_has_the_same_keys_and
     assert_eq!(world.processes(), []);
     assert!(
         !world.path("context.json").exists(),
-        "its addresses are nobody's now"
+        "the context is removed because its addresses are stale"
     );
 
     world.again().await;
@@ -40,7 +40,7 @@ async fn stopped_it_leaves_no_process_and_started_again_it_has_the_same_keys_and
         said.contains("is active"),
         "the policy is not activated again: {said}"
     );
-    assert!(said.contains("every stream is there"), "{said}");
+    assert!(said.contains("all streams are up to date"), "{said}");
 
     world.process().term();
     assert!(world.process().wait(STOP_WITHIN).await.success());
@@ -50,7 +50,7 @@ async fn stopped_it_leaves_no_process_and_started_again_it_has_the_same_keys_and
 /// Workers and clients reconnect to the addresses that they know, so `up` keeps its addresses if
 /// they are free.
 #[tokio::test]
-async fn started_again_it_is_where_it_was_unless_somebody_else_is_there() {
+async fn a_restart_reuses_the_previous_addresses_unless_they_are_in_use() {
     let mut world = World::up().await;
     let before = addresses(&world);
     // A killed `up` leaves no process behind.
@@ -67,12 +67,15 @@ async fn started_again_it_is_where_it_was_unless_somebody_else_is_there() {
     assert!(before.iter().all(|before| !now.contains(before)), "{now:?}");
     let said = world.process().output().join("\n");
     for address in &before {
-        assert!(said.contains(&format!("{address}, where the")), "{said}");
+        assert!(
+            said.contains(&format!("address {address} is in use")),
+            "{said}"
+        );
     }
     drop(strangers);
 }
 
-/// The addresses of API and broker.
+/// Returns the addresses of the API and the broker.
 fn addresses(world: &World) -> [String; 2] {
     let context: serde_json::Value = serde_json::from_str(&world.file("context.json")).unwrap();
     ["url", "natsUrl"].map(|name| {
@@ -82,7 +85,7 @@ fn addresses(world: &World) -> [String; 2] {
 }
 
 #[tokio::test]
-async fn what_dies_is_started_again_where_it_was() {
+async fn a_killed_process_is_restarted_at_the_same_address() {
     let world = World::up().await;
     let context = world.file("context.json");
     let hello = ["intent", "submit", "Hello", "--draft", HELLO, "--watch"];
@@ -112,7 +115,7 @@ async fn what_dies_is_started_again_where_it_was() {
 }
 
 #[tokio::test]
-async fn one_directory_is_for_one_process_and_for_its_owner() {
+async fn a_data_directory_is_locked_to_one_process_and_private_to_its_owner() {
     let world = World::up().await;
     let data = world.data();
     let words = ["up", "--data", data.to_str().unwrap()];
@@ -124,7 +127,7 @@ async fn one_directory_is_for_one_process_and_for_its_owner() {
     assert_eq!(second.wait(STOP_WITHIN).await.code(), Some(1));
     let holder = format!("another control plane (process {})", world.process().pid());
     second.line(&holder).await;
-    // The first control plane goes on, and its context stays valid.
+    // The first control plane keeps running, and its context stays valid.
     world.ask(&["execution", "list"]);
 
     let mode = |name: &str| fs::metadata(world.path(name)).unwrap().permissions().mode() & 0o777;
@@ -156,7 +159,7 @@ async fn one_directory_is_for_one_process_and_for_its_owner() {
 }
 
 #[tokio::test]
-async fn the_broker_and_the_services_are_told_the_same_durability() {
+async fn the_broker_and_the_services_use_the_same_durability() {
     for (options, durability) in [(&[][..], "process"), (&["--durability", "disk"], "disk")] {
         let world = World::up_with(options).await;
         let hello = ["intent", "submit", "Hello", "--draft", HELLO, "--watch"];
@@ -175,7 +178,7 @@ async fn the_broker_and_the_services_are_told_the_same_durability() {
 }
 
 #[test]
-fn a_directory_that_holds_something_else_is_refused_and_stays_as_it_is() {
+fn a_directory_with_unrelated_files_is_rejected_and_left_unchanged() {
     let directory = crate::world::directory();
     let data = directory.path().join("project");
     let files = [
@@ -193,10 +196,7 @@ fn a_directory_that_holds_something_else_is_refused_and_stays_as_it_is() {
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     let set = |mode| fs::set_permissions(&data, fs::Permissions::from_mode(mode)).unwrap();
     let up = ["up", "--data", data.to_str().unwrap()];
-    for (wanted, said) in [
-        (0o755, "holds what no control plane made"),
-        (0o777, "chmod go-w"),
-    ] {
+    for (wanted, said) in [(0o755, "contains unrelated files"), (0o777, "chmod go-w")] {
         set(wanted);
         let refused = type_in(&up);
         assert_eq!(refused.code, 2, "{}{}", refused.out, refused.err);
@@ -211,7 +211,7 @@ fn a_directory_that_holds_something_else_is_refused_and_stays_as_it_is() {
 }
 
 #[test]
-fn a_directory_that_it_cannot_use_is_named_with_what_to_do() {
+fn an_unusable_directory_is_reported_with_a_fix() {
     let directory = crate::world::directory();
     let up = |data: &Path| type_in(&["up", "--data", data.to_str().unwrap()]);
     let data = directory.path().join("data");
@@ -228,14 +228,16 @@ fn a_directory_that_it_cannot_use_is_named_with_what_to_do() {
     let refused = up(&data.join("settings.json/within"));
     assert_eq!(refused.code, 1);
     assert!(
-        refused.err.contains("that you may write to with `--data`"),
+        refused
+            .err
+            .contains("specify a writable directory with `--data`"),
         "{}",
         refused.err
     );
 }
 
 #[test]
-fn of_what_it_finds_in_its_own_directory_only_old_addresses_go() {
+fn opening_a_data_directory_removes_only_stale_address_files() {
     let directory = crate::world::directory();
     let data = directory.path();
     fs::set_permissions(data, fs::Permissions::from_mode(0o755)).unwrap();
@@ -250,7 +252,7 @@ fn of_what_it_finds_in_its_own_directory_only_old_addresses_go() {
     ] {
         fs::write(data.join(name), "mine").unwrap();
     }
-    // The directory belongs to a control plane even if the start was cut off before it wrote its settings.
+    // The directory belongs to a control plane even if startup was interrupted before the settings were written.
     drop(Directory::open(data).unwrap());
     let left = fs::read_dir(data.join("run")).unwrap();
     let left: Vec<_> = left.map(|entry| entry.unwrap().file_name()).collect();
@@ -259,7 +261,7 @@ fn of_what_it_finds_in_its_own_directory_only_old_addresses_go() {
 }
 
 #[tokio::test]
-async fn what_was_fixed_at_the_first_start_stays_so() {
+async fn settings_fixed_at_the_first_start_cannot_change() {
     let world = World::up_with(&["--streams", "4"]).await;
     world.process().interrupt();
     world.process().wait(STOP_WITHIN).await;
@@ -275,7 +277,7 @@ async fn what_was_fixed_at_the_first_start_stays_so() {
 }
 
 #[tokio::test]
-async fn what_it_says_to_type_works_where_a_name_has_spaces() {
+async fn the_suggested_command_works_when_the_path_contains_spaces() {
     let directory = crate::world::directory();
     let data = directory.path().join("my data");
     let words = ["up", "--listen", "0", "--data", data.to_str().unwrap()];
@@ -298,10 +300,10 @@ fn token(world: &World) -> String {
 
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn batches_are_staged_in_memory_after_every_start_and_nothing_depends_on_it() {
+async fn batches_are_staged_in_memory_after_every_start_but_work_without_it() {
     let world = World::up_with(&["--durability", "disk"]).await;
     let link = world.path("broker/data/jetstream/CONTROL_PLANE/streams/CONTROL_PLANE_00/batches");
-    // The skipped steps are enough events at once for a batch.
+    // The skipped steps produce enough events at once to form a batch.
     let draft = r#"{"steps":[{"id":"each","uses":"core.echo/echo","with":{},
         "forEach":[1,2,3,4,5,6,7,8,9],"when":"item > 9"}]}"#;
     let completes = || {

@@ -1,10 +1,9 @@
-//! Two workspaces of one control plane, driven at once. Whatever is asked, and through whichever
-//! door, no workspace learns anything about the other. Objects of the other workspace are answered
-//! like objects that do not exist.
+//! Drives two workspaces of one control plane concurrently. No request over any transport reveals anything about
+//! the other workspace. Its objects get the same responses as objects that do not exist.
 //!
-//! The operations are drawn at random from a seed, which a failure prints. To repeat a failure, set
-//! `CONTROL_PLANE_ISOLATION_SEED` to its seed. To run for longer, set
-//! `CONTROL_PLANE_ISOLATION_SECONDS`, for example to 60 for a minute.
+//! Operations are chosen at random from a seed, which is printed on failure. To reproduce a failure, set
+//! `CONTROL_PLANE_ISOLATION_SEED` to that seed. To run for longer, set `CONTROL_PLANE_ISOLATION_SECONDS`, for
+//! example to 60 for one minute.
 
 use std::time::Duration;
 
@@ -27,23 +26,22 @@ use crate::{
     stage::{installation, manifest, trusting},
 };
 
-/// Operations to draw for each workspace if no time is set.
+/// The number of random operations per workspace if no duration is set.
 const OPERATIONS: u32 = 150;
 
 const SEED: u64 = 2_718_281_828;
 
-/// The id of an event that is published to the inbox of one workspace, but meant for the other.
+/// The ID of an event that is published to one workspace's inbox but addressed to the other workspace.
 const ASTRAY: &str = "astray";
 
 const SIGNER: [u8; 32] = [7; 32];
 
-/// The number of attempts to get equal answers in [`is_not_found`]. An execution of the asking
-/// workspace may change between the two requests, and make the answers differ by chance. A leak
-/// makes them differ every time.
+/// The number of attempts to get equal responses in [`is_not_found`]. An execution in the requesting workspace may
+/// change between the two requests, so the responses can differ by chance. A leak makes them differ every time.
 const PAIRS: usize = 20;
 
-/// Asks about an object of the other workspace and about one that does not exist. The answers must
-/// be the same, and must find nothing.
+/// Requests an object of the other workspace and one that does not exist. The responses must be equal and must find
+/// nothing.
 async fn is_not_found(
     doors: &Doors,
     sides: (&Side, &Side),
@@ -68,8 +66,8 @@ async fn is_not_found(
         }
         assert!(
             pairs < PAIRS,
-            "{operation:?} through {door:?} tells that another workspace has it: {one:#?} and \
-             {another:#?}"
+            "{operation:?} through {door:?} reveals that the object exists in another workspace: {one:#?} \
+             and {another:#?}"
         );
     };
     if let Some(outcomes) = said.body["outcomes"].as_array() {
@@ -82,7 +80,7 @@ async fn is_not_found(
     } else if said.is_answer() {
         assert_eq!(said.body["total"], 0, "{operation:?}: {said:#?}");
     } else {
-        // An execution of the asking workspace may be in another state by now, and cause these refusals.
+        // An execution in the requesting workspace may have changed state, which causes these rejections.
         let passing = [
             Code::PolicyNotActive,
             Code::AlreadyStarted,
@@ -121,7 +119,7 @@ async fn equip(doors: &Doors, side: &Side, other: &Side) {
     }
 }
 
-/// Sends a request in one workspace, and checks that the answer has nothing of the other.
+/// Sends a request in one workspace and checks that the response contains nothing from the other.
 async fn asked(
     doors: &Doors,
     (side, other): (&Side, &Side),
@@ -140,8 +138,8 @@ async fn asked(
     said
 }
 
-/// Checks that the marker of the asking workspace is found in the answers of every door. Only then
-/// does it mean something that the other marker is not found.
+/// Checks that the requesting workspace's marker appears in the responses over every transport. Otherwise the
+/// absence of the other marker would prove nothing.
 async fn its_own_is_told(doors: &Doors, sides: (&Side, &Side)) {
     let side = sides.0;
     for (operation, input) in telling(&side.any()) {
@@ -156,13 +154,13 @@ async fn its_own_is_told(doors: &Doors, sides: (&Side, &Side)) {
         let (list, all) = (OperationName::SkillList, json!({ "limit": 100 }));
         let listed = asked(doors, sides, door, "admin", list, &all).await;
         let listed = listed.ok().to_string();
-        // A list of skills has their keys, which have no marker.
+        // A skill list contains the skill keys, which have no marker.
         assert!(listed.contains(side.skill), "{door:?}: {listed}");
         assert!(!listed.contains(sides.1.skill), "{door:?}: {listed}");
     }
 }
 
-/// Kinds of intents: without a draft, with one, and with one that waits for a vote.
+/// The kinds of intent: without a draft, with a draft, and with a draft that requires approval.
 const KINDS: usize = 3;
 
 async fn submit(doors: &Doors, sides: (&Side, &Side), door: Door, kind: usize) -> Ids {
@@ -210,7 +208,7 @@ fn known(side: &Side, execution: String, [intent, plan, block]: [String; 3]) -> 
     ids
 }
 
-/// Publishes an intent to the workspace's own inbox, and waits until intake has taken it.
+/// Publishes an intent to the workspace's own inbox and waits until intake has received it.
 async fn publish(doors: &Doors, side: &Side) {
     let id = side.chance.borrow_mut().draw().to_string();
     let who = side.person("submitter");
@@ -235,7 +233,7 @@ async fn publish(doors: &Doors, side: &Side) {
     known(side, execution, [intent, plan, block]);
 }
 
-/// A plan with a skill of the other workspace is refused like a plan with an unknown skill.
+/// Checks that a plan that uses the other workspace's skill is rejected like one that uses an unknown skill.
 async fn a_skill_of_the_other_is_unknown(doors: &Doors, sides: (&Side, &Side)) {
     let (side, other) = sides;
     let (theirs, nowhere) = (other.any(), side.nowhere());
@@ -264,7 +262,7 @@ async fn a_skill_of_the_other_is_unknown(doors: &Doors, sides: (&Side, &Side)) {
     assert_eq!(answers[0], answers[1]);
 }
 
-/// The same idempotency key in two workspaces leads to two executions.
+/// Checks that the same idempotency key in two workspaces creates two executions.
 async fn one_key_is_two_executions(doors: &Doors, sides: [&Side; 2]) {
     let mut ids = Vec::new();
     for side in sides {
@@ -280,8 +278,8 @@ async fn one_key_is_two_executions(doors: &Doors, sides: [&Side; 2]) {
     assert_ne!(ids[0], ids[1]);
 }
 
-/// Checks that the intent for the other workspace is refused, and that a workspace lists only
-/// refused messages of its own inbox.
+/// Checks that the intent for the other workspace is rejected, and that a workspace lists only the rejected
+/// messages from its own inbox.
 fn only_its_own_is_refused(doors: &Doors, side: &Side) {
     let listed = || {
         let words = ["inbox", "refused", "--workspace", side.workspace];
@@ -291,7 +289,7 @@ fn only_its_own_is_refused(doors: &Doors, side: &Side) {
     let is_astray = |item: &Value| {
         let payload = item["refusal"]["payload"].as_str().unwrap();
         let payload = STANDARD.decode(payload).unwrap();
-        // The list also has messages that only tested the permissions of the broker, and are not events.
+        // The list also contains messages that only tested broker permissions and are not events.
         serde_json::from_slice::<Value>(&payload).is_ok_and(|event| event["id"] == ASTRAY)
     };
     let until = Instant::now() + PATIENCE;
@@ -300,7 +298,10 @@ fn only_its_own_is_refused(doors: &Doors, side: &Side) {
         if listed.iter().any(is_astray) {
             break listed;
         }
-        assert!(Instant::now() < until, "it is not refused: {listed:#?}");
+        assert!(
+            Instant::now() < until,
+            "the intent was not rejected: {listed:#?}"
+        );
     };
     let subject = format!("cp.inbox.{}.", side.workspace);
     for item in listed {
@@ -324,7 +325,7 @@ async fn publish_elsewhere(doors: &Doors, (side, other): (&Side, &Side)) {
         .await;
 }
 
-/// Carries out an operation that is drawn at random.
+/// Performs a random operation.
 async fn act(doors: &Doors, sides: (&Side, &Side)) {
     let (side, other) = sides;
     let door = [Door::Http, Door::Nats][side.below(2)];
@@ -334,12 +335,12 @@ async fn act(doors: &Doors, sides: (&Side, &Side)) {
         }
         2 => publish(doors, side).await,
         3 | 4 => {
-            // Any outcome is right: the operation may be done already, or not yet possible.
+            // Any outcome is acceptable: the operation may already be done, or not yet possible.
             let own = side.any();
             let asks = asked_of(side, &own, &own);
             let number = side.below(asks.len());
             let (role, operation, input) = &asks[number];
-            // The skill must stay, because the other workspace asks for it.
+            // The skill must stay enabled, because the other workspace requests it.
             if *operation != OperationName::SkillDisable {
                 asked(doors, sides, door, role, *operation, input).await;
             }
@@ -370,7 +371,7 @@ async fn act(doors: &Doors, sides: (&Side, &Side)) {
     }
 }
 
-/// Draws operations until there are enough, or until the set time is over.
+/// Performs random operations until the count is reached or, if a deadline is set, until it passes.
 async fn drive(doors: &Doors, sides: (&Side, &Side), until: Option<Instant>) {
     let mut done = 0;
     while until.map_or(done < OPERATIONS, |until| Instant::now() < until) {
@@ -379,7 +380,7 @@ async fn drive(doors: &Doors, sides: (&Side, &Side), until: Option<Instant>) {
     }
 }
 
-/// Tries every request on objects of the other workspace, through each door.
+/// Tries every request on objects of the other workspace, over each transport.
 async fn everything_once(doors: &Doors, sides: (&Side, &Side)) {
     let (side, other) = sides;
     let (own, theirs) = (side.any(), other.any());
@@ -404,11 +405,11 @@ async fn everything_once(doors: &Doors, sides: (&Side, &Side)) {
 }
 
 #[tokio::test]
-async fn two_workspaces_hear_nothing_of_each_other() {
+async fn two_workspaces_are_isolated_from_each_other() {
     let seed = set("CONTROL_PLANE_ISOLATION_SEED").unwrap_or(SEED);
     let seconds = set("CONTROL_PLANE_ISOLATION_SECONDS");
-    // Test runners print this only with a failure.
-    println!("to see it again: CONTROL_PLANE_ISOLATION_SEED={seed}");
+    // Test runners print this only on failure.
+    println!("to reproduce: CONTROL_PLANE_ISOLATION_SEED={seed}");
     let acme = Side::new("quartz", "m4rk3r0fqu4rtz", "orders.desk", seed);
     let globex = Side::new("basalt", "m4rk3r0fb4s4lt", "claims.desk", !seed);
     let people: Vec<Newcomer> = acme.people().chain(globex.people()).collect();
@@ -481,7 +482,7 @@ async fn two_workspaces_hear_nothing_of_each_other() {
         let them = other.person("submitter");
         tries_what_is_anothers(&mut guest, user, their, &them).await;
     }
-    // Metrics cover all workspaces and are read as a whole, so they must not name any workspace.
+    // Metrics cover all workspaces and are scraped as a whole, so they must not identify any workspace.
     let metrics = doors.metrics().await;
     assert!(metrics.contains("# TYPE"), "{metrics}");
     for side in [&acme, &globex] {
@@ -494,12 +495,12 @@ async fn two_workspaces_hear_nothing_of_each_other() {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "how a run by hand is told what to do"
+    reason = "manual runs are configured through the environment"
 )]
 fn set(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(
         text.parse()
-            .unwrap_or_else(|_| panic!("{name} is no number: {text}")),
+            .unwrap_or_else(|_| panic!("{name} is not a number: {text}")),
     )
 }
