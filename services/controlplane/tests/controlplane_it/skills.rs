@@ -62,7 +62,7 @@ async fn a_rejected_manifest_does_not_block_the_genuine_one() {
     assert_eq!(looked.code, 1);
     for part in [
         "SIGNATURE_INVALID",
-        "publisher      holds",
+        "publisher      passed",
         "signature      failed",
     ] {
         assert!(looked.out.contains(part), "{part}: {}", looked.out);

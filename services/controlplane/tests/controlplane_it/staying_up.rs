@@ -98,7 +98,7 @@ async fn a_killed_process_is_restarted_at_the_same_address() {
         }
         for name in killed {
             let said = |what: &str| format!("`{name}` {what}");
-            world.process().line(&said("ended (signal: 9")).await;
+            world.process().line(&said("exited (signal: 9")).await;
             world.process().line(&said("is ready again")).await;
         }
         let watched = world.type_in(&hello);
