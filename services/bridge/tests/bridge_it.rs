@@ -1,4 +1,4 @@
-//! Tools that hang, die, change, flood and ask, and what their steps say of it.
+//! Tests of tools that hang, crash, change, flood their output or request input, and of what their steps report.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -6,7 +6,7 @@
     clippy::indexing_slicing,
     clippy::wildcard_enum_match_arm,
     clippy::disallowed_methods,
-    reason = "a test fails by panicking, and reads the clock as the executor does"
+    reason = "a test fails by panicking, and reads the clock like the executor"
 )]
 
 #[path = "bridge_it/api.rs"]
@@ -31,7 +31,7 @@ mod served;
 mod sessions;
 #[path = "bridge_it/steps.rs"]
 mod steps;
-/// The control plane of the command's own tests.
+/// The control plane harness from the CLI tests.
 #[path = "../../controlplane/tests/controlplane_it/world.rs"]
-#[expect(dead_code, reason = "these tests need only a part of it")]
+#[expect(dead_code, reason = "these tests use only part of the harness")]
 mod world;

@@ -1,5 +1,4 @@
-//! Files as people save them, read by the command alone: no control plane is needed to say what is wrong
-//! with a bundle or a manifest.
+//! Tests of how the CLI reads user-edited files. It reports errors in a bundle or manifest without a control plane.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -13,7 +12,7 @@ use std::{fs, path::Path, process::Command};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-/// Exit code, standard output and standard error.
+/// Runs the CLI and returns its exit code, standard output and standard error.
 fn typed(arguments: &[&str]) -> (i32, String, String) {
     let done = Command::new(env!("CARGO_BIN_EXE_controlplane"))
         .args(arguments)
@@ -27,7 +26,7 @@ fn typed(arguments: &[&str]) -> (i32, String, String) {
     )
 }
 
-/// Writes the shipped bundle to a directory, and changes one of its files.
+/// Writes the default bundle to a directory and modifies one of its files.
 fn bundle(file: &str, change: impl Fn(&str) -> Vec<u8>) -> (TempDir, String) {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("bundle");
@@ -53,7 +52,7 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_bundle_is_the_same_however_its_files_were_saved() {
+fn a_bundles_hash_is_independent_of_encoding_and_line_endings() {
     let (_clean, path) = bundle("bundle.json", |text| text.into());
     let clean = hash(&path);
     for file in ["bundle.json", "effects.cedar"] {
@@ -70,28 +69,31 @@ fn a_bundle_is_the_same_however_its_files_were_saved() {
 }
 
 #[test]
-fn a_threshold_that_stands_twice_is_refused_with_its_line() {
+fn a_duplicate_threshold_is_rejected_with_its_line_numbers() {
     let twice = "{\n \"thresholds\": {\n  \"large\": 5000,\n  \"large\": 500000\n }\n}";
     let (_kept, path) = bundle("bundle.json", |_| twice.into());
     let (code, _, err) = typed(&["policy", "check", &path]);
     assert_eq!(code, 2);
     assert!(err.contains("/thresholds/large"), "{err}");
-    assert!(err.contains("in lines 3 and 4"), "{err}");
+    assert!(err.contains("on lines 3 and 4"), "{err}");
 }
 
 #[test]
-fn what_is_no_json_is_refused_with_its_cause_and_line() {
+fn invalid_json_is_rejected_with_its_cause_and_line() {
     for (text, cause) in [
         (
             "{\n // why\n}",
-            "no comments; leave this one out, at line 2",
+            "does not allow comments; remove the comment, at line 2",
         ),
-        ("```json\n{}\n```", "a Markdown fence is no JSON"),
-        ("thresholds:\n  large: 5", "this looks like YAML"),
+        (
+            "```json\n{}\n```",
+            "a Markdown code fence is not valid JSON",
+        ),
+        ("thresholds:\n  large: 5", "the document appears to be YAML"),
         ("{\n \"treshold\": {},\n \"trust\": 7 }", "line 3, `/trust`"),
         (
             "{\n \"thresholds\": {},\n \"tresholds\": {} }",
-            "line 3, `/tresholds`: there is no such member; did you mean `thresholds`?",
+            "line 3, `/tresholds`: unknown field; did you mean `thresholds`?",
         ),
     ] {
         let (_kept, path) = bundle("bundle.json", |_| text.into());
@@ -102,7 +104,7 @@ fn what_is_no_json_is_refused_with_its_cause_and_line() {
 }
 
 #[test]
-fn whoever_signs_a_manifest_learns_what_keeps_it_from_being_installed() {
+fn signing_a_manifest_warns_of_errors_that_would_prevent_installation() {
     let directory = TempDir::new().unwrap();
     let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let (key, manifest, signed) = (path("key.pem"), path("skill.json"), path("signed.json"));
@@ -126,7 +128,10 @@ fn whoever_signs_a_manifest_learns_what_keeps_it_from_being_installed() {
     });
     fs::write(&manifest, text.to_string()).unwrap();
     let (code, _, err) = typed(&["skill", "sign", &manifest, "--key", &key, "--out", &signed]);
-    assert_eq!(code, 0, "another control plane may take it: {err}");
+    assert_eq!(
+        code, 0,
+        "signing must succeed, because another control plane may accept the manifest: {err}"
+    );
     for told in [
         "did you mean `playbooks`?",
         "/metadata/actions/pay/amount/minor",

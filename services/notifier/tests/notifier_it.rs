@@ -1,4 +1,4 @@
-//! The notifier as people meet it: a whole control plane, and receivers on this machine.
+//! End-to-end tests of the notifier, using a complete control plane and local receivers.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -21,7 +21,7 @@ mod refund;
 mod reminding;
 #[path = "notifier_it/told.rs"]
 mod told;
-/// The control plane of the command's own tests.
+/// The control plane harness from the CLI tests.
 #[path = "../../controlplane/tests/controlplane_it/world.rs"]
-#[expect(dead_code, reason = "these tests need only a part of it")]
+#[expect(dead_code, reason = "these tests use only part of the harness")]
 mod world;

@@ -1,4 +1,4 @@
-//! Users get access, new tokens and refusals while everything runs.
+//! Adding users, rotating their tokens and revoking them while the control plane is running.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ fn with_token(world: &World, token: &str, words: &[&str]) -> Answer {
     as_user(world, "maria", token, words)
 }
 
-/// Runs a command as this user.
+/// Runs a command as the given user.
 pub fn as_user(world: &World, name: &str, token: &str, words: &[&str]) -> Answer {
     let mut context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
     context["identities"] = json!({ name: { "id": name, "token": token } });
@@ -24,7 +24,7 @@ pub fn as_user(world: &World, name: &str, token: &str, words: &[&str]) -> Answer
     type_in(&all)
 }
 
-/// Waits until a token is refused. Services read the file of principals once a second.
+/// Waits until a token is rejected. Services reload the principals file once a second.
 async fn until_refused(world: &World, token: &str) {
     let refused = async {
         loop {
@@ -36,7 +36,7 @@ async fn until_refused(world: &World, token: &str) {
         }
     };
     let waited = tokio::time::timeout(Duration::from_secs(20), refused).await;
-    assert!(waited.is_ok(), "the token is still good");
+    assert!(waited.is_ok(), "the token is still valid");
 }
 
 async fn until_let_in(world: &World, token: &str) {
@@ -46,7 +46,7 @@ async fn until_let_in(world: &World, token: &str) {
         }
     };
     let waited = tokio::time::timeout(Duration::from_secs(20), let_in).await;
-    assert!(waited.is_ok(), "the token is not let in");
+    assert!(waited.is_ok(), "the token was not accepted");
 }
 
 pub fn token_of(answer: &Value) -> String {
@@ -54,7 +54,7 @@ pub fn token_of(answer: &Value) -> String {
 }
 
 #[tokio::test]
-async fn someone_is_let_in_gets_another_token_and_is_refused() {
+async fn a_user_can_be_added_rotated_and_revoked_without_a_restart() {
     let world = World::up().await;
     let first = token_of(&world.ask(&["user", "add", "maria", "--role", "viewer"]));
     until_let_in(&world, &first).await;
@@ -66,7 +66,7 @@ async fn someone_is_let_in_gets_another_token_and_is_refused() {
     assert_eq!(again.code, 2, "{}", again.err);
     assert!(again.err.contains("user rotate"), "{}", again.err);
 
-    // Both tokens are valid for a while. `--overlap 0` ends the earlier ones at once.
+    // Both tokens are valid during the overlap. `--overlap 0` invalidates earlier tokens immediately.
     let second = token_of(&world.ask(&["user", "rotate", "maria"]));
     until_let_in(&world, &second).await;
     assert_eq!(with_token(&world, &first, &["execution", "list"]).code, 0);
@@ -85,7 +85,10 @@ async fn someone_is_let_in_gets_another_token_and_is_refused() {
     assert!(names(&listed).contains(&"maria".to_owned()), "{listed}");
     let shown = world.type_in(&["user", "list"]);
     assert!(shown.out.contains("viewer"), "{}", shown.out);
-    assert!(!shown.out.contains(&third), "a token is shown once");
+    assert!(
+        !shown.out.contains(&third),
+        "a token must be shown only once"
+    );
     assert!(!world.file("principals.json").contains(&third));
 
     world.ask(&["user", "revoke", "maria"]);
@@ -102,7 +105,7 @@ async fn someone_is_let_in_gets_another_token_and_is_refused() {
     assert!(unknown.err.contains("viewer, submitter"), "{}", unknown.err);
 }
 
-/// The type `agent` rules out a vote, even if a role permits it.
+/// A principal of type `agent` cannot vote, even if its role permits voting.
 #[tokio::test]
 async fn an_agent_never_votes() {
     let world = World::up().await;
@@ -128,9 +131,9 @@ async fn an_agent_never_votes() {
     assert!(refused.err.contains("execution.approve"), "{}", refused.err);
 }
 
-/// `up` makes new tokens for its own users if they are lost, and leaves all other users as they are.
+/// `up` generates new tokens for its own users if they are lost, and leaves all other users unchanged.
 #[tokio::test]
-async fn who_was_let_in_stays_when_up_makes_its_own_tokens_anew() {
+async fn added_users_are_kept_when_up_regenerates_its_own_tokens() {
     let mut world = World::up().await;
     let token = token_of(&world.ask(&["user", "add", "maria", "--role", "viewer"]));
     world.process().term();
@@ -141,9 +144,9 @@ async fn who_was_let_in_stays_when_up_makes_its_own_tokens_anew() {
     assert_eq!(world.type_in(&["execution", "list"]).code, 0);
 }
 
-/// Commands that use the context must work with the new token, now and after the next start.
+/// Commands that use the context must work with the new token, both immediately and after a restart.
 #[tokio::test]
-async fn a_new_token_of_an_identity_is_in_the_context_too() {
+async fn rotating_an_identitys_token_updates_the_context() {
     let mut world = World::up().await;
     let token = |world: &World, file: &str, at: &str| {
         let document: Value = serde_json::from_str(&world.file(file)).unwrap();
@@ -167,7 +170,7 @@ async fn a_new_token_of_an_identity_is_in_the_context_too() {
 }
 
 #[test]
-fn looking_at_who_may_ask_waits_for_nobody() {
+fn listing_users_does_not_take_the_lock() {
     let directory = directory();
     let file = directory.path().join("principals.json");
     let place = [
@@ -182,7 +185,10 @@ fn looking_at_who_may_ask_waits_for_nobody() {
         type_in(&all)
     };
     assert_eq!(typed(&["user", "list"]).code, 0);
-    assert!(!file.with_extension("lock").exists(), "it only reads");
+    assert!(
+        !file.with_extension("lock").exists(),
+        "listing must not create the lock file"
+    );
     assert_eq!(typed(&["user", "add", "maria", "--role", "viewer"]).code, 0);
     let lock = std::fs::File::options()
         .write(true)
@@ -195,9 +201,9 @@ fn looking_at_who_may_ask_waits_for_nobody() {
     assert!(listed.out.contains("maria"), "{}", listed.out);
 }
 
-/// Every user has its own password file, and its name is short enough for every file system.
+/// Every user has its own password file, whose name is short enough for any file system.
 #[test]
-fn the_longest_names_have_passwords_too() {
+fn users_with_maximum_length_names_get_password_files() {
     let directory = directory();
     let file = directory.path().join("principals.json");
     let file = file.to_str().unwrap();
@@ -233,7 +239,7 @@ fn the_longest_names_have_passwords_too() {
         config.out
     };
     let first = config();
-    assert_eq!(config(), first, "the passwords are kept");
+    assert_eq!(config(), first, "the passwords must not change");
     let kept: Vec<_> = std::fs::read_dir(&passwords).unwrap().flatten().collect();
     let long: Vec<_> = kept
         .iter()
@@ -263,7 +269,7 @@ fn the_longest_names_have_passwords_too() {
 }
 
 #[tokio::test]
-async fn an_operator_of_global_holds_back_other_workspaces_and_alone_lets_them_go_on() {
+async fn a_global_hold_applies_to_all_workspaces_and_only_its_operator_can_lift_it() {
     let world = World::up().await;
     let added = world.ask(&[
         "user",
@@ -279,7 +285,7 @@ async fn an_operator_of_global_holds_back_other_workspaces_and_alone_lets_them_g
     while on_call(&["hold", "list"]).code != 0 {
         assert!(
             tokio::time::Instant::now() < until,
-            "the token is not let in"
+            "the token was not accepted"
         );
     }
     let placed = on_call(&["hold", "place", "--skill", "core.echo"]);

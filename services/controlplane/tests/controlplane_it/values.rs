@@ -15,8 +15,8 @@ use worker::{Call, Failure, Limits, Reply, Response, Worker};
 
 use crate::{asking::wait_until, world::World};
 
-/// A control plane with the skills `kit`, which the Rust kit serves, and `plain`, whose worker supports no
-/// extension of the protocol.
+/// A control plane with two skills: `kit`, served by the Rust worker kit, and `plain`, whose worker supports no
+/// protocol extensions.
 struct Setup {
     world: World,
     /// The last call that the plain worker received.
@@ -119,7 +119,7 @@ impl Setup {
         id
     }
 
-    /// The summary and the values of the only step.
+    /// Returns the summary and the values of the only step.
     fn step(&self, id: &str) -> (Value, Value) {
         let got = self
             .world
@@ -192,7 +192,7 @@ async fn arguments_and_results_pass_unchanged() {
     ]);
     assert_eq!(setup.step(&id).1["inputs"], inputs);
 
-    // The bound is one below this number, and equal to it as a double.
+    // This number exceeds the maximum by one, but the two are equal as doubles.
     let above = json!({ "id": i64::MAX.unsigned_abs() + 1 });
     setup.run("kit/echo", &above, &[], "plan.rejected").await;
 
@@ -215,7 +215,7 @@ async fn arguments_and_results_pass_unchanged() {
 }
 
 #[tokio::test]
-async fn large_values_pass_in_chunks() {
+async fn large_values_are_transferred_in_chunks() {
     let setup = Setup::new().await;
     let world = &setup.world;
     let rows: Vec<u32> = (0..30_000).collect();
@@ -254,7 +254,7 @@ async fn large_values_pass_in_chunks() {
 }
 
 #[tokio::test]
-async fn long_decimals_and_the_order_of_fields_are_kept() {
+async fn long_decimals_and_field_order_are_preserved() {
     let setup = Setup::new().await;
     let world = &setup.world;
     let inputs = r#"{"z":0.123456789012345678,"id":7,"a":[100000000000000000000]}"#;
@@ -299,7 +299,7 @@ async fn long_decimals_and_the_order_of_fields_are_kept() {
     assert!(response.contains(inputs), "{response}");
     assert!(!response.contains("$decimal"), "{response}");
 
-    // A worker without a kit receives the number itself.
+    // A worker that does not use a kit receives the plain number.
     let draft = format!(r#"{{"steps":[{{"id":"a","uses":"plain/echo","with":{inputs}}}]}}"#);
     let id = world.submit(&["call", "--draft", &draft]);
     wait_until(world, &id, FAILED).await;

@@ -1,4 +1,4 @@
-//! An execution as it is seen from outside: one trace, lines in the logs of all services, and metrics.
+//! Observability of an execution: a single trace, log lines in every service, and metrics.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,13 +30,13 @@ const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}
 
 const SERVICES: [&str; 5] = ["intake", "planner", "verifier", "executor", "projector"];
 
-/// The longest time that spans may take to arrive. Services gather them for five seconds.
+/// The maximum time to wait for spans. Services batch them for five seconds.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The name of a service, and a span that it sent.
+/// A service name and a span that the service exported.
 type Told = (String, Span);
 
-/// A collector of traces.
+/// A mock trace collector.
 struct Collector {
     url: String,
     told: watch::Receiver<Vec<Told>>,
@@ -54,7 +54,7 @@ impl Collector {
         Self { url, told }
     }
 
-    /// The spans of a trace, once the wanted ones and all their ancestors have arrived.
+    /// Returns the spans of a trace once the `wanted` spans and all their ancestors have arrived.
     async fn trace(&mut self, trace: &str, wanted: &BTreeSet<String>) -> Vec<Told> {
         let of_trace = |told: &[Told]| -> Vec<Told> {
             let mine = told.iter().filter(|(_, span)| hex(&span.trace_id) == trace);
@@ -74,7 +74,7 @@ impl Collector {
             .is_ok();
         let told = of_trace(&self.told.borrow());
         let names: Vec<&str> = told.iter().map(|(_, span)| span.name.as_str()).collect();
-        assert!(arrived, "only these arrived: {names:?}");
+        assert!(arrived, "only these spans arrived: {names:?}");
         told
     }
 }
@@ -111,7 +111,7 @@ fn hex(bytes: &[u8]) -> String {
 /// The headers of a stored event.
 type Headers = BTreeMap<String, String>;
 
-/// The events of an execution by span id, which is the first 8 bytes of the event's id.
+/// Returns the events of an execution by span ID, which is the first 8 bytes of the event ID.
 fn events(world: &World, id: &str) -> BTreeMap<String, Headers> {
     let file = world.path("log.jsonl");
     let exported = world.type_in(&["events", "export", "--output", file.to_str().unwrap()]);
@@ -137,7 +137,7 @@ fn finished(world: &World) -> String {
 }
 
 #[tokio::test]
-async fn one_execution_is_one_trace_and_is_found_in_every_log() {
+async fn an_execution_is_one_trace_and_appears_in_every_service_log() {
     let mut collector = Collector::start().await;
     let world = World::up_told(&[
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &collector.url),
@@ -146,7 +146,10 @@ async fn one_execution_is_one_trace_and_is_found_in_every_log() {
     ])
     .await;
     let said = world.process().output().join("\n");
-    assert!(said.contains(&format!("go to {}", collector.url)), "{said}");
+    assert!(
+        said.contains(&format!("export to {}", collector.url)),
+        "{said}"
+    );
 
     let id = finished(&world);
     let trace = Digest::of(id.as_bytes()).to_string()[..32].to_owned();
@@ -172,7 +175,7 @@ fn is_one_tree(told: &[Told]) {
         .iter()
         .map(|(_, span)| (hex(&span.span_id), hex(&span.parent_span_id)))
         .collect();
-    assert_eq!(parents.len(), told.len(), "a span is told twice");
+    assert_eq!(parents.len(), told.len(), "a span was exported twice");
     let roots = parents.values().filter(|parent| parent.is_empty());
     assert_eq!(roots.count(), 1, "{parents:?}");
     for span in parents.keys() {
@@ -183,7 +186,7 @@ fn is_one_tree(told: &[Told]) {
             }
             at = parents
                 .get(at)
-                .unwrap_or_else(|| panic!("`{at}`, above `{span}`, was not told"));
+                .unwrap_or_else(|| panic!("`{at}`, an ancestor of `{span}`, was not exported"));
         }
         assert!(at.is_empty(), "`{span}` is its own ancestor");
     }
@@ -194,8 +197,10 @@ fn is_one_tree(told: &[Told]) {
 fn names_its_events(told: &[Told], events: &BTreeMap<String, Headers>, id: &str) {
     let one = |name: &str| -> &Span {
         let mut found = told.iter().filter(|(_, span)| span.name == name);
-        let (_, span) = found.next().unwrap_or_else(|| panic!("no `{name}`"));
-        assert!(found.next().is_none(), "`{name}` twice");
+        let (_, span) = found
+            .next()
+            .unwrap_or_else(|| panic!("no span named `{name}`"));
+        assert!(found.next().is_none(), "more than one span named `{name}`");
         span
     };
     for (service, span) in told {
@@ -226,7 +231,7 @@ fn names_its_events(told: &[Told], events: &BTreeMap<String, Headers>, id: &str)
         BTreeSet::from(["controlPlane.intent.submit", "call core.echo/echo"]),
         "{beside:?}"
     );
-    // A chain from the request to the end of the step.
+    // The spans form a chain from the request to the completion of the step.
     let chain = [
         "controlPlane.intent.submit",
         "intent.received",
@@ -255,29 +260,30 @@ fn is_found_in_every_log(world: &World, id: &str, trace: &str) {
     let secret = credentials["submitter"]["token"].as_str().unwrap();
     for service in SERVICES {
         let log = world.file(&format!("logs/{service}.log"));
-        assert!(!log.contains(secret), "`{service}` logs a token");
+        assert!(!log.contains(secret), "`{service}` logged a token");
         let lines = log.lines().map(|line| {
-            let read: Value = serde_json::from_str(line)
-                .unwrap_or_else(|error| panic!("`{service}` says {line:?}: {error}"));
+            let read: Value = serde_json::from_str(line).unwrap_or_else(|error| {
+                panic!("`{service}` logged invalid JSON {line:?}: {error}")
+            });
             read
         });
         let about: Vec<Value> = lines.filter(|line| line["execution"] == id).collect();
         assert!(
             !about.is_empty(),
-            "`{service}` says nothing of {id}:\n{log}"
+            "`{service}` logged nothing about {id}:\n{log}"
         );
         let traced = about.iter().filter(|line| line["trace"] == trace);
         assert!(traced.count() > 0, "`{service}`: {about:#?}");
         let other = about
             .iter()
             .find(|line| line.get("trace").is_some_and(|it| it != trace));
-        assert_eq!(other, None, "`{service}` names another trace");
+        assert_eq!(other, None, "`{service}` logged a different trace ID");
     }
 }
 
 /// The alert `ControlPlaneWorkerAway` needs a counter that keeps growing while a step waits.
 #[tokio::test]
-async fn calls_are_counted_for_as_long_as_their_worker_is_away() {
+async fn calls_without_a_worker_are_counted_while_the_step_waits() {
     let world = World::up().await;
     let mut manifest = crate::ruling::sample();
     manifest["metadata"]["actions"]["add"]["effect"] = "read".into();
@@ -303,7 +309,7 @@ async fn calls_are_counted_for_as_long_as_their_worker_is_away() {
     }
 }
 
-/// The metrics of all services.
+/// Returns the metrics of all services.
 async fn scraped(world: &World) -> String {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let client = controlplane::api::client().unwrap();
@@ -320,7 +326,7 @@ async fn scraped(world: &World) -> String {
     all
 }
 
-/// Checks the metrics after one execution, once its driver has come to rest.
+/// Checks the metrics after one execution, once its driver is idle.
 async fn counts(world: &World) {
     let missing = |all: &str| {
         let wanted = AFTER_ONE.into_iter();
@@ -360,7 +366,7 @@ async fn counts(world: &World) {
     }
 }
 
-/// Metrics of a control plane that has run one execution of one step, and done nothing else.
+/// The expected metrics of a control plane that has run one single-step execution and nothing else.
 const AFTER_ONE: [&str; 17] = [
     "control_plane_events_total{service=\"intake\",event=\"intent.received\"} 1",
     "control_plane_events_total{service=\"planner\",event=\"plan.compiled\"} 1",
@@ -381,8 +387,8 @@ const AFTER_ONE: [&str; 17] = [
     "control_plane_broker_connected{service=\"verifier\"} 1",
 ];
 
-/// Runs an execution with a collector that takes nothing, stops everything, and counts the
-/// complaints in each service's log.
+/// Runs an execution with a collector that accepts nothing, stops all services, and counts the export warnings in
+/// each service's log.
 async fn without(endpoint: &str) -> BTreeMap<&'static str, usize> {
     let began = Instant::now();
     let world = World::up_told(&[("OTEL_EXPORTER_OTLP_ENDPOINT", endpoint)]).await;
@@ -408,7 +414,7 @@ async fn without(endpoint: &str) -> BTreeMap<&'static str, usize> {
 }
 
 #[tokio::test]
-async fn where_nobody_collects_everything_works_and_little_is_said() {
+async fn an_unreachable_collector_is_harmless_and_causes_few_warnings() {
     let free = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = free.local_addr().unwrap();
     drop(free);
@@ -416,18 +422,21 @@ async fn where_nobody_collects_everything_works_and_little_is_said() {
     for service in ["intake", "planner", "verifier", "executor"] {
         assert!(complaints[service] >= 1, "{complaints:?}");
     }
-    assert_eq!(complaints["projector"], 0, "it has told nothing");
+    assert_eq!(
+        complaints["projector"], 0,
+        "the projector has no spans to export"
+    );
 }
 
 #[tokio::test]
-async fn a_collector_that_never_answers_holds_nobody_up() {
+async fn an_unresponsive_collector_blocks_nothing() {
     // Connections succeed, but nothing reads from them.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     without(&format!("http://{}", silent.local_addr().unwrap())).await;
 }
 
 #[tokio::test]
-async fn a_setting_that_means_nothing_is_told_and_stops_nobody() {
+async fn invalid_otel_settings_are_reported_and_do_not_prevent_startup() {
     let mut collector = Collector::start().await;
     let world = World::up_told(&[
         ("OTEL_EXPORTER_OTLP_ENDPOINT", &collector.url),

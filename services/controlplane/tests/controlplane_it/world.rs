@@ -1,4 +1,4 @@
-//! A control plane in a directory of its own, and the commands that are run on it.
+//! A control plane in its own temporary directory, and helpers that run commands against it.
 
 use std::{
     fs,
@@ -19,7 +19,7 @@ use tokio::{
     time::timeout,
 };
 
-/// The longest time for an orderly stop. Each service has 10 s.
+/// The maximum duration of a graceful shutdown. Each service gets 10 s.
 pub const STOP_WITHIN: Duration = Duration::from_secs(30);
 
 /// A running `controlplane up`.
@@ -30,7 +30,7 @@ pub struct World {
     starts: u32,
 }
 
-/// The output of a command, and its exit code.
+/// The output and exit code of a command.
 pub struct Answer {
     pub code: i32,
     pub out: String,
@@ -48,7 +48,7 @@ impl World {
         }
     }
 
-    /// Starts a control plane with a notifier, which answers requests and knows no destination.
+    /// Starts a control plane with a notifier that serves requests but has no destinations.
     pub async fn up_notifying() -> Self {
         let directory = directory();
         let file = directory.path().join("notices.json");
@@ -85,7 +85,7 @@ impl World {
         }
     }
 
-    /// Starts on data that are in the directory already.
+    /// Starts a control plane on the existing data in `directory`.
     pub async fn up_in(directory: TempDir) -> Self {
         let up = start(directory.path(), 0, &[]).await;
         Self {
@@ -95,13 +95,13 @@ impl World {
         }
     }
 
-    /// Starts again with the same directory.
+    /// Restarts the control plane with the same directory.
     pub async fn again(&mut self) {
         self.up = start(self.directory.path(), self.starts, &[]).await;
         self.starts += 1;
     }
 
-    /// Kills `up` with SIGKILL, and waits until its services are gone too.
+    /// Kills `up` with SIGKILL and waits until its services have also exited.
     pub async fn kill9(&self) {
         let ends: Vec<End> = self
             .processes()
@@ -138,7 +138,7 @@ impl World {
         type_in(&all)
     }
 
-    /// Runs a command that must succeed, and returns its JSON.
+    /// Runs a command that must succeed, and returns its JSON output.
     #[track_caller]
     pub fn ask(&self, words: &[&str]) -> Value {
         let mut all = vec!["--json"];
@@ -148,7 +148,7 @@ impl World {
         serde_json::from_str(&answer.out).unwrap()
     }
 
-    /// Submits an intent, and returns the id of its execution.
+    /// Submits an intent and returns its execution ID.
     #[track_caller]
     pub fn submit(&self, words: &[&str]) -> String {
         let mut all = vec!["intent", "submit"];
@@ -156,7 +156,7 @@ impl World {
         self.ask(&all)["executionId"].as_str().unwrap().to_owned()
     }
 
-    /// The processes of this control plane, found by its directory.
+    /// Returns the processes of this control plane, identified by its directory.
     pub fn processes(&self) -> Vec<(i32, String)> {
         processes_of(self.directory.path())
     }
@@ -165,12 +165,12 @@ impl World {
         let found = self.processes();
         let ends = |program: &str| program == name || program.ends_with(&format!("/{name}"));
         let of = found.iter().find(|(_, program)| ends(program));
-        of.unwrap_or_else(|| panic!("`{name}` does not run: {found:?}"))
+        of.unwrap_or_else(|| panic!("`{name}` is not running: {found:?}"))
             .0
     }
 }
 
-/// Runs a command, which has no context unless its words name one.
+/// Runs a command. It has no context unless its arguments specify one.
 pub fn type_in(words: &[&str]) -> Answer {
     let Output {
         status,
@@ -229,7 +229,7 @@ async fn started(directory: &Path, number: u32, command: Command) -> Process {
     up
 }
 
-/// Every process whose command or environment names the directory, whatever its parent is.
+/// Returns every process whose command line or environment contains the directory, regardless of its parent.
 pub fn processes_of(directory: &Path) -> Vec<(i32, String)> {
     let wanted = directory.to_str().unwrap().as_bytes();
     let mut found = Vec::new();
@@ -256,17 +256,18 @@ pub fn kill9(pid: i32) {
     assert!(status.success());
 }
 
-/// A descriptor that becomes readable when a process ends. The process need not be a child of this one.
+/// A file descriptor that becomes readable when a process exits. The process does not have to be a child of this
+/// one.
 struct End(AsyncFd<OwnedFd>);
 
 impl End {
     #[expect(
         unsafe_code,
-        reason = "the standard library cannot watch another's child"
+        reason = "the standard library can only wait for this process's own children"
     )]
     fn of(pid: i32) -> Self {
-        // SAFETY: the call takes two integers and gives a descriptor that nobody else owns; it is
-        // closed only when it is no longer registered.
+        // SAFETY: the system call takes two integers and returns a descriptor that has no other owner. The
+        // descriptor is closed only after it is deregistered.
         let registered = unsafe {
             let number = libc::syscall(libc::SYS_pidfd_open, pid, 0);
             let descriptor = OwnedFd::from_raw_fd(i32::try_from(number).unwrap());
@@ -278,7 +279,7 @@ impl End {
     async fn wait(self) {
         timeout(STOP_WITHIN, self.0.readable())
             .await
-            .expect("it still runs")
+            .expect("the process is still running")
             .unwrap()
             .retain_ready();
     }

@@ -1,4 +1,4 @@
-//! Receivers that fail, hang, or come back, and a notifier that dies.
+//! Receivers that fail, hang or recover, and a notifier that crashes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn one_that_fails_for_a_while_gets_it_later_and_one_that_hangs_delays_nobody() {
+async fn a_failing_destination_is_retried_and_a_hanging_one_delays_no_others() {
     let mut steady = Receiver::new(Mood::Takes);
     let mut shaky = Receiver::new(Mood::Fails);
     let stuck = Receiver::new(Mood::Hangs);
@@ -20,7 +20,8 @@ async fn one_that_fails_for_a_while_gets_it_later_and_one_that_hangs_delays_nobo
     });
     let told = Told::up(&destinations, &[]).await;
 
-    // More messages than a destination gets at once: all that are for the others go out all the same.
+    // Send more notifications than a destination can have in flight. The other destinations must still receive all
+    // of theirs.
     let asked: Vec<String> = (0..8).map(|_| told.asks()).collect();
     let mut arrived = Vec::new();
     for _ in &asked {
@@ -33,7 +34,10 @@ async fn one_that_fails_for_a_while_gets_it_later_and_one_that_hangs_delays_nobo
     assert_eq!(arrived, wanted);
 
     let failing = told.until("shaky", "failing");
-    assert_eq!(failing["error"], "it answers 500 Internal Server Error");
+    assert_eq!(
+        failing["error"],
+        "the destination returned 500 Internal Server Error"
+    );
     shaky.becomes(Mood::Takes);
     told.until("shaky", "ready");
     let mut ids = BTreeMap::<String, Vec<String>>::new();
@@ -42,22 +46,25 @@ async fn one_that_fails_for_a_while_gets_it_later_and_one_that_hangs_delays_nobo
         let execution = hook.verified()["data"]["executionId"].to_string();
         ids.entry(execution).or_default().push(hook.id().to_owned());
     }
-    // Every try has the id of the first.
+    // Every retry has the same ID as the first attempt.
     assert!(ids.values().all(|ids| ids.iter().all(|id| *id == ids[0])));
     let failing = told.until("stuck", "failing");
-    assert_eq!(failing["error"], "it did not answer within 10 seconds");
+    assert_eq!(
+        failing["error"],
+        "the destination did not respond within 10 seconds"
+    );
     assert_eq!(told.stands("steady")["state"], "ready");
-    assert_eq!(steady.rest().len(), 0, "nobody is told twice");
+    assert_eq!(steady.rest().len(), 0, "a notification was delivered twice");
 }
 
 #[tokio::test]
-async fn killed_between_two_messages_it_goes_on_with_the_second() {
+async fn a_notifier_killed_between_two_deliveries_resumes_with_the_second() {
     let mut first = Receiver::new(Mood::Takes);
     let mut second = Receiver::new(Mood::Takes);
     let destinations = json!({ "first": webhook(&first), "second": webhook(&second) });
     let mark = crate::world::directory();
     let mark = mark.path().join("died").to_str().unwrap().to_owned();
-    // The process dies once one receiver has a message and the broker does not know it yet.
+    // The process crashes after one receiver has the message but before it is acknowledged to the broker.
     let told = Told::up(
         &destinations,
         &[
@@ -76,8 +83,8 @@ async fn killed_between_two_messages_it_goes_on_with_the_second() {
         seen.insert(hook.id().to_owned());
     }
 
-    // Killed while nothing is under way, it repeats nothing. What the first death repeats has the id that it
-    // had before.
+    // A notifier that is killed with nothing in flight repeats nothing. Redeliveries caused by the first crash
+    // keep their original IDs.
     kill9(told.world.pid_of("notifier"));
     let execution = told.asks();
     for receiver in [&mut first, &mut second] {

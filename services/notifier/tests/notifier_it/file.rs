@@ -1,4 +1,4 @@
-//! What the operator's file permits, and what a mistake gets.
+//! What the operator's destinations file permits, and how errors in it are reported.
 
 use serde_json::{Value, json};
 
@@ -9,7 +9,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn only_what_the_file_names_is_reached_and_no_redirect_is_followed() {
+async fn only_configured_destinations_are_contacted_and_redirects_are_not_followed() {
     let mut astray = Receiver::new(Mood::Redirects);
     let mut steady = Receiver::new(Mood::Takes);
     let destinations = json!({ "astray": webhook(&astray), "steady": webhook(&steady) });
@@ -33,15 +33,15 @@ async fn only_what_the_file_names_is_reached_and_no_redirect_is_followed() {
     assert!(
         why.as_str()
             .unwrap()
-            .contains("has no destination of this name"),
+            .contains("no destination with this name is configured"),
         "{why}"
     );
 
-    // A misspelt name is said at once, and holds up nothing.
+    // A misspelled name is reported immediately and does not block other destinations.
     let set = told.set(&json!([{ "on": ["execution.failed"], "to": ["steddy", "steady"] }]));
     assert_eq!(set["destinations"][0]["state"], "ready");
     assert_eq!(set["destinations"][1]["state"], "unknown");
-    // An address is no name.
+    // A URL is not a valid destination name.
     let rules = told.folder.path().join("rules.json");
     let rule = json!({ "rules": [{ "on": ["execution.failed"], "to": ["http://127.0.0.1:1/"] }] });
     std::fs::write(&rules, rule.to_string()).unwrap();
@@ -52,7 +52,7 @@ async fn only_what_the_file_names_is_reached_and_no_redirect_is_followed() {
 }
 
 #[test]
-fn a_faulty_file_is_refused_before_anything_starts() {
+fn an_invalid_destinations_file_is_rejected_before_startup() {
     let directory = directory();
     let here = json!({ "kind": "webhook", "url": "https://shop.example/", "secretFile": "secret" });
     let with = |member: &str, value: Value| {
@@ -64,7 +64,7 @@ fn a_faulty_file_is_refused_before_anything_starts() {
         (with("url", json!("https://127.0.0.1/")), "private network"),
         (
             with("url", json!("http://shop.example/")),
-            "use an `https:` address",
+            "use an `https:` URL",
         ),
         (with("secretFile", json!("nowhere")), "cannot read"),
         (with("secret", json!("whsec_")), "unknown field `secret`"),
@@ -87,7 +87,7 @@ fn a_faulty_file_is_refused_before_anything_starts() {
 }
 
 #[test]
-fn the_schema_of_the_file_is_as_committed() {
+fn the_destinations_schema_matches_the_committed_file() {
     let schema = schemars::schema_for!(notifier::destinations::Document).to_value();
     expect_test::expect_file!["../../../../schemas/configuration/notices.json"]
         .assert_eq(&format!("{schema:#}\n"));

@@ -1,4 +1,4 @@
-//! Receivers of notices on 127.0.0.1: one for webhooks, one for mail.
+//! Mock notification receivers on 127.0.0.1: one for webhooks and one for mail.
 
 use std::{
     sync::{Arc, Mutex},
@@ -25,27 +25,27 @@ use tokio::{
     time::timeout,
 };
 
-/// The time in which a message that is expected must come. It is generous, because tests share the cores.
+/// The maximum time to wait for an expected message. It is generous because tests share the CPU cores.
 const WITHIN: Duration = Duration::from_mins(1);
 
-/// The difference between clocks that Standard Webhooks recommends to accept.
+/// The clock skew tolerance that Standard Webhooks recommends.
 const TOLERANCE_S: u64 = 5 * 60;
 
 pub const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
-/// What a receiver answers.
+/// How a receiver responds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mood {
     Takes,
-    /// 500 to everything.
+    /// Returns 500 for every request.
     Fails,
-    /// No answer at all.
+    /// Never responds.
     Hangs,
-    /// Sends everybody to `/elsewhere`.
+    /// Redirects every request to `/elsewhere`.
     Redirects,
 }
 
-/// One request, as it came.
+/// A request as it was received.
 #[derive(Debug, Clone)]
 pub struct Hook {
     pub headers: HeaderMap,
@@ -78,7 +78,7 @@ impl Receiver {
             .route("/hook", post(take))
             .route("/elsewhere", post(take))
             .with_state(desk);
-        // On a thread of its own, so that it answers while a test runs a command.
+        // Run on a separate thread, so that the receiver responds while a test is blocked on a command.
         std::thread::spawn(move || {
             let runtime = Builder::new_current_thread().enable_all().build();
             runtime.unwrap().block_on(async {
@@ -98,13 +98,13 @@ impl Receiver {
         self.next_after(Duration::ZERO).await
     }
 
-    /// The next request, which may not be due before `delay` has passed.
+    /// Returns the next request, allowing an additional `delay` for it to become due.
     pub async fn next_after(&mut self, delay: Duration) -> Hook {
         let next = timeout(delay + WITHIN, self.hooks.recv()).await;
-        next.expect("no message came").unwrap()
+        next.expect("no message arrived").unwrap()
     }
 
-    /// The requests that have come and were not looked at.
+    /// Returns the requests that have arrived and have not been read yet.
     pub fn rest(&mut self) -> Vec<Hook> {
         std::iter::from_fn(|| self.hooks.try_recv().ok()).collect()
     }
@@ -130,7 +130,7 @@ impl Hook {
         self.header("webhook-id")
     }
 
-    /// The message, once its signature has been verified by the rules of Standard Webhooks.
+    /// Verifies the signature according to Standard Webhooks and returns the message.
     pub fn verified(&self) -> Value {
         let timestamp = self.header("webhook-timestamp");
         let now = u64::try_from(System.now().as_millis() / 1000).unwrap();
@@ -190,10 +190,10 @@ impl PostOffice {
         }
     }
 
-    /// The next mail, with its headers. Its receivers stand in the first line.
+    /// Returns the next mail, including its headers. The first line lists its recipients.
     pub async fn next(&mut self) -> String {
         let next = timeout(WITHIN, self.mails.recv()).await;
-        next.expect("no mail came").unwrap()
+        next.expect("no mail arrived").unwrap()
     }
 }
 

@@ -1,4 +1,4 @@
-//! The story of a refund, from the message to the vote.
+//! The refund scenario, from the notification to the approval.
 
 use std::fs;
 
@@ -12,7 +12,7 @@ use crate::{
 };
 
 #[tokio::test]
-async fn a_refund_is_approved_by_the_link_in_the_message() {
+async fn a_refund_is_approved_through_the_link_in_the_notification() {
     let mut desk = Receiver::new(Mood::Takes);
     let mut chat = Receiver::new(Mood::Takes);
     let mut office = PostOffice::new().await;
@@ -76,10 +76,7 @@ async fn a_refund_is_approved_by_the_link_in_the_message() {
         "{told}"
     );
     let title = told["title"].as_str().unwrap();
-    assert_eq!(
-        title,
-        "`support.refunds/refund` of 5.00 EUR waits for 1 vote"
-    );
+    assert_eq!(title, "`support.refunds/refund` of 5.00 EUR needs 1 vote");
     let url = told["url"].as_str().unwrap();
 
     let text = chat.next().await.json()["text"]
@@ -92,16 +89,17 @@ async fn a_refund_is_approved_by_the_link_in_the_message() {
     );
     let mail = office.next().await;
     assert!(mail.starts_with("RCPT TO:<lead@shop.example>"), "{mail}");
-    // The text of a mail may be folded.
+    // The body of a mail may contain soft line breaks.
     let unfolded = mail.replace("=\n", "").replace("=3D", "=");
     assert!(
         unfolded.contains(url) && unfolded.contains("5.00 EUR"),
         "{mail}"
     );
-    // The words of the intent are personal data, and stay where grants decide who reads them.
+    // The intent's text is personal data. It is omitted from notifications, so that grants control who can read
+    // it.
     assert!(!hook.to_string().contains(refund) && !text.contains(refund) && !mail.contains(refund));
 
-    // The link leads to the page of this execution, where an approver finds the ballot.
+    // The link opens the execution's page, where an approver can vote.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let browser = reqwest::Client::builder()
         .tls_certs_only([])

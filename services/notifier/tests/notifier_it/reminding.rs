@@ -1,4 +1,4 @@
-//! Notices that are due later: reminders, escalations and scheduled runs.
+//! Notifications that are due later: reminders, escalations and scheduled runs.
 
 use std::{fs, time::Duration};
 
@@ -9,7 +9,7 @@ use crate::{
     told::{HELLO, Told, webhook},
 };
 
-/// A vote must come within ten seconds, and people are reminded after half of that time.
+/// A policy whose approvals expire after ten seconds. The reminder is sent after half of that time.
 const SOON: &str = r#"
 @id("at-once")
 @reason("who votes does so at once")
@@ -17,7 +17,7 @@ const SOON: &str = r#"
 permit (principal, action == Action::"runAssisted", resource == SkillAction::"core.echo/echo");
 "#;
 
-/// Adds a policy to the shipped ones.
+/// Activates the default policies with one additional policy.
 fn activate(told: &Told, policy: &str) {
     let bundle = told.folder.path().join("policy");
     let path = bundle.to_str().unwrap();
@@ -27,7 +27,7 @@ fn activate(told: &Told, policy: &str) {
 }
 
 #[tokio::test]
-async fn people_are_reminded_of_what_still_waits_and_not_of_what_is_decided() {
+async fn reminders_are_sent_only_for_approvals_that_are_still_pending() {
     let mut desk = Receiver::new(Mood::Takes);
     let told = Told::up(&json!({ "desk": webhook(&desk) }), &[]).await;
     activate(&told, SOON);
@@ -49,7 +49,7 @@ async fn people_are_reminded_of_what_still_waits_and_not_of_what_is_decided() {
     assert_eq!(desk.rest().len(), 0);
 }
 
-/// Nobody is in the team, so only the escalation lets anybody vote.
+/// Returns a policy whose team has no members, so that voting is possible only after escalation.
 fn escalating(percent: u32) -> String {
     format!(
         r#"@id("team") @approvers("grant:team") @escalate("grant:execution.approve after {percent}%") @expires("5m")
@@ -58,7 +58,7 @@ permit (principal, action == Action::"runAssisted", resource == SkillAction::"co
 }
 
 #[tokio::test]
-async fn an_escalated_step_is_told_listed_and_approved_and_no_other() {
+async fn only_an_escalated_step_is_notified_listed_and_can_be_approved() {
     let mut desk = Receiver::new(Mood::Takes);
     let told = Told::up(&json!({ "desk": webhook(&desk) }), &[]).await;
     told.set(&json!([{ "on": ["approval.waits", "approval.escalated"], "to": ["desk"] }]));
@@ -69,7 +69,9 @@ async fn an_escalated_step_is_told_listed_and_approved_and_no_other() {
         .world
         .type_in(&["execution", "approve", &early, "--yes"]);
     assert!(
-        refused.err.contains("may vote on this step from"),
+        refused
+            .err
+            .contains("is not eligible to vote on this step until"),
         "{}",
         refused.err
     );
@@ -92,7 +94,7 @@ async fn an_escalated_step_is_told_listed_and_approved_and_no_other() {
 }
 
 #[tokio::test]
-async fn a_notice_is_tried_beyond_a_day_while_its_step_waits() {
+async fn a_notification_is_retried_beyond_a_day_while_its_step_is_pending() {
     const TWO_DAYS_MS: u64 = 2 * 24 * 60 * 60 * 1000;
     let mut desk = Receiver::new(Mood::Fails);
     let folder = crate::world::directory();
@@ -106,7 +108,7 @@ async fn a_notice_is_tried_beyond_a_day_while_its_step_waits() {
 
     let sent_ms = |hook: &Hook| 1000 * hook.header("webhook-timestamp").parse::<u64>().unwrap();
     while sent_ms(&desk.next().await) < sent_ms(&first) + TWO_DAYS_MS {}
-    // That try has failed two days after the event, and another one follows.
+    // That attempt failed two days after the event, and another one follows.
     assert_eq!(desk.next().await.id(), first.id());
 }
 

@@ -1,4 +1,4 @@
-//! A control plane whose workspace has people told.
+//! A control plane whose workspace has notification rules.
 
 use std::{fs, path::Path};
 
@@ -11,21 +11,21 @@ use crate::{
     world::World,
 };
 
-/// An intent with one step that waits for a vote, because its mode is `assist`.
+/// A single-step draft, which requires approval when it is submitted in `assist` mode.
 pub const HELLO: &str = r#"{"steps":[{"id":"hello","uses":"core.echo/echo","with":{}}]}"#;
 
-/// A control plane, and the folder of its destinations.
+/// A control plane and the directory that contains its destinations file.
 pub struct Told {
     pub world: World,
     pub folder: TempDir,
 }
 
-/// A webhook as the operator's file has it.
+/// Returns a webhook entry for the operator's destinations file.
 pub fn webhook(receiver: &Receiver) -> Value {
     json!({ "kind": "webhook", "url": receiver.url, "secretFile": "secret", "private": true })
 }
 
-/// Writes the operator's file, and returns its path.
+/// Writes the operator's destinations file and returns its path.
 pub fn file(folder: &Path, destinations: &Value) -> String {
     fs::write(folder.join("secret"), SECRET).unwrap();
     let file = folder.join("notices.json");
@@ -35,7 +35,7 @@ pub fn file(folder: &Path, destinations: &Value) -> String {
 }
 
 impl Told {
-    /// Starts a control plane with these destinations, and has each told of all happenings.
+    /// Starts a control plane with these destinations and subscribes each one to the same four triggers.
     pub async fn up(destinations: &Value, variables: &[(&str, &str)]) -> Self {
         let folder = crate::world::directory();
         let file = file(folder.path(), destinations);
@@ -56,20 +56,20 @@ impl Told {
         told
     }
 
-    /// Sets the rules, and returns the answer.
+    /// Sets the notification rules and returns the response.
     pub fn set(&self, rules: &Value) -> Value {
         let file = self.folder.path().join("rules.json");
         fs::write(&file, json!({ "rules": rules }).to_string()).unwrap();
         self.world.ask(&["notice", "set", file.to_str().unwrap()])
     }
 
-    /// Submits an execution that waits for a vote, and returns its id.
+    /// Submits an execution that requires approval and returns its ID.
     pub fn asks(&self) -> String {
         let words = ["Say hello", "--draft", HELLO, "--mode", "assist"];
         self.world.submit(&words)
     }
 
-    /// How a destination stands, as `notice list` has it.
+    /// Returns the status of a destination, as reported by `notice list`.
     pub fn stands(&self, name: &str) -> Value {
         let listed = self.world.ask(&["notice", "list"]);
         let mut destinations = listed["destinations"].as_array().unwrap().iter();
@@ -77,7 +77,8 @@ impl Told {
         found.unwrap_or_else(|| panic!("{listed}")).clone()
     }
 
-    /// Waits until a destination stands like this. Each look is a command, which takes its time.
+    /// Waits until a destination is in the given state. There is no sleep between polls, because each one runs a
+    /// command.
     pub fn until(&self, name: &str, state: &str) -> Value {
         let until = Instant::now() + testkit::process::PATIENCE;
         loop {
