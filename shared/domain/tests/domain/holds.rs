@@ -1,4 +1,4 @@
-//! Steps that wait while a hold covers them, and steps that go on all the same.
+//! Tests for holds: which steps wait while a hold applies, and which continue.
 
 use contracts::{
     event::{Event, Service},
@@ -26,7 +26,7 @@ fn waits_for_hold(world: &World) -> bool {
 }
 
 #[test]
-fn nothing_new_begins_under_a_hold_and_all_goes_on_after_it() {
+fn a_hold_stops_new_steps_until_it_is_lifted() {
     for scope in ["all", "actor:sam", "publisher:acme", "skill:ops"] {
         let held = given(&[step("a"), after("b", &["a"])])
             .catalogue(|shop| shop.hold(scope))
@@ -47,7 +47,7 @@ fn nothing_new_begins_under_a_hold_and_all_goes_on_after_it() {
 }
 
 #[test]
-fn a_hold_on_something_else_changes_nothing() {
+fn a_hold_on_another_scope_has_no_effect() {
     for scope in ["actor:ann", "publisher:other", "skill:ops2"] {
         given(&[step("a")])
             .catalogue(|shop| shop.hold(scope))
@@ -90,7 +90,7 @@ fn only_the_steps_that_a_hold_covers_wait() {
 }
 
 #[test]
-fn what_is_under_way_ends_as_usual_and_may_be_taken_over() {
+fn a_running_step_finishes_and_can_be_taken_over_under_a_hold() {
     given(&[step("a"), after("b", &["a"])])
         .driven()
         .catalogue(|shop| shop.hold("all"))
@@ -103,7 +103,7 @@ fn what_is_under_way_ends_as_usual_and_may_be_taken_over() {
 }
 
 #[test]
-fn a_retry_waits_too_and_has_no_timer_of_its_own() {
+fn a_held_retry_waits_without_its_own_timer() {
     let held = given(&[tried("a", 3)])
         .driven()
         .when_failed("a")
@@ -117,7 +117,7 @@ fn a_retry_waits_too_and_has_no_timer_of_its_own() {
 }
 
 #[test]
-fn nobody_is_asked_under_a_hold_and_votes_that_are_given_count() {
+fn a_hold_defers_approval_requests_but_votes_still_count() {
     given(&[step("a")])
         .says("a", assist())
         .catalogue(|shop| shop.hold("all"))
@@ -137,7 +137,7 @@ fn nobody_is_asked_under_a_hold_and_votes_that_are_given_count() {
 }
 
 #[test]
-fn a_cancel_and_a_deadline_end_what_is_held() {
+fn a_held_execution_can_be_cancelled_or_exceed_its_deadline() {
     let held = || {
         with_deadline(&[step("a")])
             .catalogue(|shop| shop.hold("all"))
@@ -154,7 +154,7 @@ fn a_cancel_and_a_deadline_end_what_is_held() {
 }
 
 #[test]
-fn the_hold_that_remains_is_the_one_that_is_waited_for() {
+fn lifting_one_of_two_holds_leaves_the_step_waiting_for_the_other() {
     given(&[step("a")])
         .catalogue(|shop| {
             shop.hold("skill:ops");
@@ -171,7 +171,7 @@ fn the_hold_that_remains_is_the_one_that_is_waited_for() {
 }
 
 #[test]
-fn a_paused_run_waits_for_no_hold() {
+fn a_paused_run_does_not_wait_for_a_hold() {
     let held = given(&[step("a")])
         .catalogue(|shop| shop.hold("all"))
         .driven();
@@ -183,7 +183,7 @@ fn a_paused_run_waits_for_no_hold() {
 }
 
 #[test]
-fn the_timer_of_what_is_held_is_always_ahead() {
+fn the_timer_of_a_held_execution_is_always_in_the_future() {
     let held = given(&[step("a")])
         .catalogue(|shop| shop.hold("all"))
         .driven();
@@ -218,7 +218,7 @@ fn a_hold_is_placed_once_and_lifted_once() {
 }
 
 #[test]
-fn a_scope_has_one_spelling() {
+fn a_scope_has_one_canonical_form() {
     for text in [
         "all",
         "actor:ann@example.org",

@@ -1,5 +1,4 @@
-//! The events that are legal in each state. Every other event folds to `Corrupt`, and nothing
-//! follows that.
+//! Tests for which events are legal in each state. Any other event folds to `Corrupt`, which is final.
 
 use std::{fmt::Write as _, sync::Arc};
 
@@ -23,7 +22,7 @@ use super::kit::{
 };
 
 #[test]
-fn each_event_is_legal_only_where_it_may_follow() {
+fn each_event_is_legal_only_in_the_expected_states() {
     let mut table = String::new();
     for (name, world) in states() {
         writeln!(table, "{name}:").unwrap();
@@ -37,7 +36,7 @@ fn each_event_is_legal_only_where_it_may_follow() {
 }
 
 #[test]
-fn nothing_follows_what_is_corrupt() {
+fn the_corrupt_state_is_final() {
     let corrupt = with(given(&[step("a")]), EventName::ExecutionStarted).is(Status::Corrupt);
     let state = corrupt.state.clone();
     for event in EventName::ALL {
@@ -57,7 +56,7 @@ fn nothing_follows_what_is_corrupt() {
 }
 
 #[test]
-fn a_hole_in_the_versions_is_corrupt() {
+fn a_gap_in_the_versions_is_corrupt() {
     let world = running();
     let mut log = world.log.clone();
     log.remove(2);
@@ -68,18 +67,18 @@ fn a_hole_in_the_versions_is_corrupt() {
         (corruption.version, corruption.event),
         (4, EventName::ExecutionStarted)
     );
-    assert_eq!(corruption.reason, "version 3 is next");
+    assert_eq!(corruption.reason, "expected version 3");
 }
 
 #[test]
-fn a_version_that_comes_twice_is_corrupt() {
+fn a_duplicate_version_is_corrupt() {
     let mut log = running().log;
     log.insert(2, log[2].clone());
     assert!(matches!(Execution::fold(&log), Execution::Corrupt(_)));
 }
 
 #[test]
-fn a_history_begins_with_its_first_version() {
+fn a_history_must_start_at_version_1() {
     let log = running().log;
     assert!(matches!(Execution::fold(&log[1..]), Execution::Corrupt(_)));
     let mut late = log[0].clone();
@@ -88,7 +87,7 @@ fn a_history_begins_with_its_first_version() {
 }
 
 #[test]
-fn an_intent_of_another_execution_is_corrupt() {
+fn an_intent_for_another_execution_is_corrupt() {
     let mut other = given(&[step("a")]).log[0].clone();
     let Event::IntentReceived(intent) = &mut other.event else {
         panic!("the first event is the intent");
@@ -98,7 +97,7 @@ fn an_intent_of_another_execution_is_corrupt() {
 }
 
 #[test]
-fn an_event_of_another_run_is_corrupt() {
+fn an_event_for_another_run_is_corrupt() {
     for name in [
         EventName::StepStarted,
         EventName::StepCompleted,
@@ -107,7 +106,7 @@ fn an_event_of_another_run_is_corrupt() {
         EventName::ExecutionStopping,
         EventName::Paused,
     ] {
-        // All events but the first would be legal with the run's own number.
+        // All events except the first would be legal with the correct run number.
         let mut world = running();
         let mut event = sample(name, &world);
         let other = RunId {
@@ -174,7 +173,7 @@ fn details_that_contradict_the_history_are_corrupt() {
         given(&[step("a")]).when(Input::Cancel("sam")),
         for_another_reason,
     );
-    // Nobody has cancelled this execution.
+    // This execution was never cancelled.
     corrupts(given(&[step("a")]), failed);
     let Event::DraftRequested(requested) =
         sample(EventName::DraftRequested, &submitted(submission(None)))
@@ -209,7 +208,7 @@ fn details_that_contradict_the_history_are_corrupt() {
 }
 
 #[test]
-fn a_rejection_is_legal_only_in_the_state_of_its_cause() {
+fn a_rejection_is_legal_only_in_the_state_that_matches_its_cause() {
     use planner::RejectionCause::{Compile, DraftTimeout, Policy};
     let awaiting = || submitted(submission(None)).when(Input::Planner);
     let received = || given(&[step("a")]);
@@ -238,7 +237,7 @@ fn running() -> World {
     given(&[step("a"), after("b", &["a"])]).driven()
 }
 
-/// A run whose step `a` may start and has not.
+/// A run whose step `a` is ready but has not started.
 fn proposed_to_start() -> World {
     let mut world = given(&[step("a"), bound("b", "a")]).judged();
     let started = world
@@ -249,7 +248,7 @@ fn proposed_to_start() -> World {
 }
 
 #[test]
-fn the_hash_of_the_first_event_is_what_the_second_is_chained_to() {
+fn the_second_event_is_chained_to_the_hash_of_the_first() {
     let aggregate = AggregateId::execution(super::kit::workspace(), execution_id());
     let world = given(&[step("a")]).planned();
     let head = world.log[0].head();

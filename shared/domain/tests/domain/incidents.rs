@@ -1,4 +1,4 @@
-//! Incidents: what is open, and what ends one.
+//! Tests for opening and resolving incidents.
 
 use contracts::{
     event::{Event, Service},
@@ -39,7 +39,7 @@ fn id(version: u64) -> IncidentId {
 }
 
 #[test]
-fn one_end_is_for_all_with_the_same_code_and_comes_once() {
+fn resolving_closes_all_incidents_with_the_same_code_and_is_idempotent() {
     let state = raised(Incidents::default(), "POISON_MESSAGE", "one");
     let state = raised(state, "POISON_MESSAGE", "two");
     let state = raised(state, "LOG_FORKED", "two");
@@ -50,7 +50,7 @@ fn one_end_is_for_all_with_the_same_code_and_comes_once() {
     assert_eq!(end(&state, 2), Ok(Vec::new()));
     assert!(!state.has_open("POISON_MESSAGE", "two"));
     assert!(state.has_open("LOG_FORKED", "two"));
-    // The event that ended the first ones is no incident.
+    // Version 4 is the resolution event, not an incident.
     assert_eq!(end(&state, 4), Err(NotFound(id(4))));
     let state = raised(state, "POISON_MESSAGE", "one");
     assert_eq!(end(&state, 5).unwrap().len(), 1);

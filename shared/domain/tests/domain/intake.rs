@@ -1,4 +1,4 @@
-//! Requests of callers: submissions, drafts, verification, starts, cancels.
+//! Tests for caller requests: submit, draft, verify, start and cancel.
 
 use contracts::plan::{Mode, Start, Status};
 use domain::execution::intake::{Door, keyed_id, submit};
@@ -10,12 +10,12 @@ use super::kit::{
 };
 
 #[test]
-fn the_same_submission_again_is_the_same_execution() {
+fn a_repeated_submission_returns_the_same_execution() {
     given(&[step("a")]).again().then_nothing();
 }
 
 #[test]
-fn a_retried_submission_with_other_grants_is_the_same() {
+fn a_repeated_submission_with_different_grants_is_a_duplicate() {
     let mut other = submission(Some(draft(&[step("a")])));
     other.actor.grants.insert("more".to_owned());
     given(&[step("a")])
@@ -24,7 +24,7 @@ fn a_retried_submission_with_other_grants_is_the_same() {
 }
 
 #[test]
-fn another_body_under_one_key_is_a_conflict() {
+fn a_different_body_with_the_same_key_is_a_conflict() {
     let mut other = submission(Some(draft(&[step("a")])));
     other.text = "do something else".to_owned();
     given(&[step("a")])
@@ -33,7 +33,7 @@ fn another_body_under_one_key_is_a_conflict() {
 }
 
 #[test]
-fn nothing_is_submitted_to_a_corrupt_execution() {
+fn a_submission_to_a_corrupt_execution_is_rejected() {
     let mut world = given(&[step("a")]);
     let again = world.log[0].clone();
     world.state = world.state.evolve(&again);
@@ -42,21 +42,21 @@ fn nothing_is_submitted_to_a_corrupt_execution() {
 }
 
 #[test]
-fn an_execution_that_is_not_there_is_not_found() {
+fn an_unknown_execution_is_not_found() {
     World::empty()
         .when(Input::Cancel("sam"))
         .then_refused("EXECUTION_NOT_FOUND");
 }
 
 #[test]
-fn a_key_names_one_execution_per_workspace_door_and_sender() {
+fn idempotency_keys_are_scoped_by_workspace_endpoint_and_sender() {
     let id = |door, sender, key| keyed_id(&workspace(), door, sender, key).to_string();
     expect!["186f7809-5af0-5223-99de-b17bff4fabec"].assert_eq(&id(Door::Http, "sam", "order-1"));
     let others = [
         id(Door::CloudEvents, "sam", "order-1"),
         id(Door::Http, "ann", "order-1"),
         id(Door::Http, "sam", "order-2"),
-        // The parts are told apart by their lengths.
+        // The lengths of the parts are hashed too, so moving a boundary changes the ID.
         id(Door::Http, "samo", "rder-1"),
     ];
     for other in others {
@@ -65,7 +65,7 @@ fn a_key_names_one_execution_per_workspace_door_and_sender() {
 }
 
 #[test]
-fn a_draft_is_taken_while_one_is_awaited() {
+fn a_draft_is_accepted_while_the_execution_waits_for_one() {
     awaiting()
         .when(Input::Offer(draft(&[step("a")])))
         .then(["drafted"])
@@ -74,7 +74,7 @@ fn a_draft_is_taken_while_one_is_awaited() {
 }
 
 #[test]
-fn of_two_drafts_at_once_the_first_is_taken() {
+fn the_first_of_two_concurrent_drafts_is_accepted() {
     awaiting()
         .when(Input::Offer(draft(&[step("a")])))
         .then(["drafted"])
@@ -83,7 +83,7 @@ fn of_two_drafts_at_once_the_first_is_taken() {
 }
 
 #[test]
-fn a_draft_that_comes_too_late_is_refused() {
+fn a_late_draft_is_rejected() {
     awaiting()
         .at(HOUR)
         .when(Input::Offer(draft(&[step("a")])))
@@ -91,7 +91,7 @@ fn a_draft_that_comes_too_late_is_refused() {
 }
 
 #[test]
-fn no_draft_is_taken_where_the_intent_brought_its_own() {
+fn a_draft_is_rejected_if_the_intent_included_one() {
     given(&[step("a")])
         .when(Input::Offer(draft(&[step("b")])))
         .then_refused("NOT_AWAITING_DRAFT")
@@ -101,7 +101,7 @@ fn no_draft_is_taken_where_the_intent_brought_its_own() {
 }
 
 #[test]
-fn no_draft_is_taken_after_a_cancel() {
+fn a_draft_is_rejected_after_cancellation() {
     awaiting()
         .when(Input::Cancel("sam"))
         .then(["execution.cancel.requested"])
@@ -110,7 +110,7 @@ fn no_draft_is_taken_after_a_cancel() {
 }
 
 #[test]
-fn a_plan_is_judged_again_before_its_start() {
+fn a_plan_can_be_reevaluated_before_it_starts() {
     by_hand()
         .when(Input::Verify)
         .then(["plan.verification.requested"])
@@ -123,7 +123,7 @@ fn a_plan_is_judged_again_before_its_start() {
 }
 
 #[test]
-fn a_plan_is_not_judged_again_after_its_start() {
+fn a_plan_cannot_be_reevaluated_after_it_starts() {
     by_hand()
         .when(Input::Start(None))
         .then(["start requested: Autonomous"])
@@ -136,14 +136,14 @@ fn a_plan_is_not_judged_again_after_its_start() {
 }
 
 #[test]
-fn a_plan_that_is_not_there_is_not_judged() {
+fn a_missing_plan_cannot_be_verified() {
     given(&[step("a")])
         .when(Input::Verify)
         .then_refused("PLAN_NOT_FOUND");
 }
 
 #[test]
-fn starting_twice_is_the_same_run() {
+fn starting_twice_returns_the_same_run() {
     by_hand()
         .when(Input::Start(None))
         .then(["start requested: Autonomous"])
@@ -156,7 +156,7 @@ fn starting_twice_is_the_same_run() {
 }
 
 #[test]
-fn starting_what_starts_by_itself_is_the_same_run() {
+fn manually_starting_an_auto_start_execution_returns_the_same_run() {
     given(&[step("a")])
         .judged()
         .when(Input::Start(None))
@@ -168,7 +168,7 @@ fn starting_what_starts_by_itself_is_the_same_run() {
 }
 
 #[test]
-fn a_mode_may_tighten_what_the_intent_asked_for() {
+fn the_start_mode_can_be_stricter_than_the_intent_mode() {
     by_hand()
         .when(Input::Start(Some(Mode::Assist)))
         .then(["start requested: Assist"])
@@ -179,7 +179,7 @@ fn a_mode_may_tighten_what_the_intent_asked_for() {
 }
 
 #[test]
-fn a_mode_never_loosens_what_the_intent_asked_for() {
+fn the_start_mode_cannot_be_less_strict_than_the_intent_mode() {
     let mut submission = submission(Some(draft(&[step("a")])));
     submission.start = Start::Manual;
     submission.mode = Mode::Assist;
@@ -194,7 +194,7 @@ fn a_mode_never_loosens_what_the_intent_asked_for() {
 }
 
 #[test]
-fn nothing_starts_before_its_verdict() {
+fn a_plan_cannot_start_before_its_verdict() {
     given(&[step("a")])
         .planned()
         .when(Input::Start(None))
@@ -202,14 +202,14 @@ fn nothing_starts_before_its_verdict() {
 }
 
 #[test]
-fn a_blocked_plan_is_not_started() {
+fn a_blocked_plan_cannot_start() {
     by_hand_with(|world| world.says("a", blocked()))
         .when(Input::Start(None))
         .then_refused("EXECUTION_ENDED");
 }
 
 #[test]
-fn a_cancel_is_taken_at_every_stage_before_the_end() {
+fn cancellation_is_accepted_in_every_unfinished_stage() {
     let stages = [
         given(&[step("a")]),
         awaiting(),
@@ -230,7 +230,7 @@ fn a_cancel_is_taken_at_every_stage_before_the_end() {
 }
 
 #[test]
-fn a_cancel_is_refused_where_it_stops_for_another_reason() {
+fn cancellation_is_rejected_while_stopping_for_another_reason() {
     given(&[step("a"), step("b")])
         .driven()
         .when_failed("a")
@@ -241,7 +241,7 @@ fn a_cancel_is_refused_where_it_stops_for_another_reason() {
 }
 
 #[test]
-fn a_cancel_after_the_end_is_refused_unless_it_ended_by_one() {
+fn cancelling_a_finished_execution_is_rejected_unless_it_was_cancelled() {
     given(&[step("a")])
         .driven()
         .when_succeeded("a")

@@ -1,7 +1,7 @@
-//! Given a history, when something comes in, then these events follow.
+//! Given-when-then helpers: given a history, when an input arrives, then these events follow.
 //!
-//! A [`World`] is one execution with everything its decisions read. Its events are sealed as in the
-//! log, so ids, hashes, times and versions are real. Its verdicts are set by the test.
+//! A [`World`] is one execution and everything that its decisions read. Its events are sealed as they are in the
+//! log, so IDs, hashes, timestamps and versions are real. The test sets its verdicts.
 
 use std::collections::BTreeSet;
 
@@ -56,7 +56,7 @@ pub enum Input {
     Cancel(&'static str),
     Planner,
     Verifier,
-    /// A delivery to an executor, which drives until nothing more follows.
+    /// A delivery to an executor, which advances the execution until it produces no more events.
     Executor(Incarnation, EventId),
     /// The result of an attempt, as its executor receives it.
     Result(StepId, u32, Outcome),
@@ -70,9 +70,9 @@ pub struct World {
     pub log: Vec<Recorded>,
     pub envelopes: Vec<Envelope>,
     pub state: Execution,
-    /// Set if executors have lost track of their own attempts.
+    /// Whether executors have lost track of their own attempts.
     forgetful: bool,
-    /// Set if the timers of all attempts under way have fired.
+    /// Whether the timers of all running attempts have fired.
     overdue: bool,
     last: Option<Input>,
     answer: Result<Vec<String>, String>,
@@ -101,7 +101,7 @@ pub fn draft(steps: &[Value]) -> Value {
     json!({ "steps": steps })
 }
 
-/// A step that takes anything and is tried once.
+/// A step that accepts any input and has one attempt.
 pub fn step(id: &str) -> Value {
     json!({ "id": id, "uses": "ops/act", "retry": { "maxAttempts": 1 } })
 }
@@ -129,7 +129,7 @@ pub fn wait(id: &str, ms: i64) -> Value {
     json!({ "id": id, "uses": "core.wait/wait", "with": { "ms": ms } })
 }
 
-/// An intent with these steps was received.
+/// Returns a world in which an intent with these steps was received.
 pub fn given(steps: &[Value]) -> World {
     submitted(submission(Some(draft(steps))))
 }
@@ -159,7 +159,7 @@ impl World {
     pub fn known(&self) -> &Known {
         match &self.state {
             Execution::Known(known) => known,
-            Execution::NeverReceived => panic!("nothing was received"),
+            Execution::NeverReceived => panic!("no intent was received"),
             Execution::Corrupt(corruption) => panic!("{corruption}"),
         }
     }
@@ -168,12 +168,12 @@ impl World {
         &self.known().steps().expect("there is a run")[&id.parse().unwrap()]
     }
 
-    /// The last event of the log, as a wake-up.
+    /// Returns the ID of the last event, for use as a wake-up.
     pub fn last_event(&self) -> EventId {
-        self.log.last().expect("something was received").id()
+        self.log.last().expect("the log is not empty").id()
     }
 
-    /// The wake-up under which the attempt of a step was started.
+    /// Returns the wake-up that started the step's latest attempt.
     pub fn wake_of(&self, id: &str) -> EventId {
         let id: StepId = id.parse().unwrap();
         let started = self
@@ -191,14 +191,14 @@ impl World {
         waits::of_executor(&self.state, &self.shop.catalogue)
     }
 
-    /// Sets the clock, in milliseconds since the beginning.
+    /// Sets the clock, in milliseconds since the start of the test.
     pub fn at(mut self, now: i64) -> Self {
-        assert!(now >= self.now, "time does not go back");
+        assert!(now >= self.now, "time must not move backward");
         self.now = now;
         self
     }
 
-    /// Sets the verdict on a step under the policy of this name.
+    /// Sets the verdict for a step under the named policy.
     pub fn policy_says(mut self, name: &str, step: &str, ruling: Ruling) -> Self {
         self.judge.set(policy(name), step, ruling);
         self
@@ -217,12 +217,12 @@ impl World {
         self.when(Input::Planner).then(["compiled"])
     }
 
-    /// Compiled and judged, whatever the verdict.
+    /// Compiles and evaluates the plan, whatever the verdict.
     pub fn judged(self) -> Self {
         self.planned().when(Input::Verifier)
     }
 
-    /// Compiled, judged and taken by the first executor.
+    /// Compiles and evaluates the plan, and delivers it to the first executor.
     pub fn driven(self) -> Self {
         self.judged().when_woken(1)
     }
@@ -235,13 +235,13 @@ impl World {
         self
     }
 
-    /// Simulates a fault after which executors do not know their own attempts any more.
+    /// Simulates a failure that makes executors lose track of their own attempts.
     pub fn forgetting(mut self) -> Self {
         self.forgetful = true;
         self
     }
 
-    /// Lets the timer of every attempt under way fire.
+    /// Fires the timer of every running attempt.
     pub fn overdue(mut self) -> Self {
         self.overdue = true;
         self
@@ -261,7 +261,7 @@ impl World {
         self.when(Input::Executor(process(number), wake))
     }
 
-    /// Delivers the wake-up that started a step once more.
+    /// Redelivers the wake-up that started a step.
     pub fn when_delivered(self, number: u128, step: &str) -> Self {
         let wake = self.wake_of(step);
         self.when(Input::Executor(process(number), wake))
@@ -275,21 +275,21 @@ impl World {
         self.when(Input::Reject(ballot(step, by)))
     }
 
-    /// Lets the last attempt of a step succeed.
+    /// Completes the latest attempt of a step.
     pub fn when_succeeded(self, step: &str) -> Self {
         let attempt = self.step(step).attempts;
         self.when(succeeded(step, attempt))
     }
 
-    /// Lets the last attempt of a step fail, so that it may be tried again.
+    /// Fails the latest attempt of a step with a retryable error.
     pub fn when_failed(self, step: &str) -> Self {
         let attempt = self.step(step).attempts;
         self.when(failed(step, attempt))
     }
 
-    /// Repeats the last input, like a redelivery or a caller who asks again.
+    /// Repeats the last input, as a redelivery or a client retry would.
     pub fn again(self) -> Self {
-        let input = self.last.clone().expect("something came in");
+        let input = self.last.clone().expect("there is a previous input");
         self.when(input)
     }
 
@@ -320,7 +320,7 @@ impl World {
         self
     }
 
-    /// Decides `input` and stores what follows.
+    /// Decides `input` and stores the resulting events.
     pub fn take(&mut self, input: &Input) -> Result<Vec<Event>, String> {
         let Input::Executor(owner, wake) = input else {
             let events = self.decide(input)?;
@@ -342,7 +342,7 @@ impl World {
             stored.extend(events);
             assert!(
                 stored.len() < 200,
-                "an executor comes to rest: {:?}",
+                "the executor never becomes idle: {:?}",
                 self.answer
             );
         }
@@ -364,7 +364,7 @@ impl World {
         }
     }
 
-    /// Makes one decision, and does not store it.
+    /// Makes one decision without storing it.
     pub fn decide(&self, input: &Input) -> Result<Vec<Event>, String> {
         let now = at(self.now);
         let decision = match input {
@@ -452,7 +452,7 @@ impl World {
         )
     }
 
-    /// Seals an event as the next one and folds it.
+    /// Seals an event as the next one in the log, and folds it.
     pub fn store(&mut self, event: Event, writer: Service, cause: Option<EventId>) {
         let aggregate = AggregateId::execution(workspace(), execution_id());
         let head = self.log.last().map(Recorded::head);
@@ -509,7 +509,7 @@ pub fn failed(step: &str, attempt: u32) -> Input {
     Input::Result(step.parse().unwrap(), attempt, Outcome::Failed(failure))
 }
 
-/// The result of an attempt without an answer in time.
+/// The result of an attempt that timed out.
 pub fn silent(step: &str, attempt: u32) -> Input {
     let outcome = Outcome::Failed(Failure::timed_out());
     Input::Result(step.parse().unwrap(), attempt, outcome)

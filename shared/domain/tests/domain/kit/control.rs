@@ -1,4 +1,4 @@
-//! Pauses, resumes and retries, stored as intake would store them. Also deadlines.
+//! Helpers for deadlines, and for storing pauses, resumes and retries as the intake service would.
 
 use contracts::{
     event::Service,

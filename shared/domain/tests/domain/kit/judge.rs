@@ -1,4 +1,4 @@
-//! A verifier whose verdicts a test dictates, by policy and step.
+//! A fake verifier whose verdicts the test sets for each policy and step.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use domain::execution::verification::PlanAnswer;
 
 use super::people::{HOUR, who};
 
-/// The verdicts of each policy on the steps that a test names. All other steps may run.
+/// The verdicts that a test has set, by policy and step. All other steps run automatically.
 #[derive(Clone, Default)]
 pub struct Judge {
     by_policy: BTreeMap<(Digest, StepId), Ruling>,
@@ -36,7 +36,7 @@ pub fn autonomous() -> Ruling {
     }
 }
 
-/// A verdict that asks for the approval of one person within an hour.
+/// A verdict that requires one approval within an hour.
 pub fn assist() -> Ruling {
     Ruling {
         verdict: Verdict::Assist,
@@ -70,7 +70,7 @@ impl Ruling {
         self
     }
 
-    /// Raises the risk to high, with the approval that the shipped policy asks for.
+    /// Raises the risk to high, with the approval rule that the default policy requires.
     pub fn high(mut self) -> Self {
         self.tier = RiskTier::High;
         self.approval = Some(ApprovalRule {
@@ -86,7 +86,7 @@ impl Ruling {
         self
     }
 
-    /// Lets only this person vote.
+    /// Makes this user the only eligible approver.
     pub fn by(mut self, person: &str) -> Self {
         let only: PrincipalId = person.parse().unwrap();
         self.approval = Some(ApprovalRule {
@@ -103,7 +103,7 @@ impl Judge {
             .insert((policy, step.parse().unwrap()), ruling);
     }
 
-    /// Returns the verdict on a step. Everything is blocked without a policy.
+    /// Returns the verdict for a step. Without a policy, every step is blocked.
     pub fn step(&self, policy: Option<Digest>, step: &StepId, dynamic: bool) -> StepVerdict {
         let ruling = match policy {
             None => blocked(),

@@ -1,4 +1,4 @@
-//! Random lives of an execution: inputs in any order, and three executors.
+//! Random execution histories, with inputs in any order and three executors.
 
 use contracts::{
     event::{Event, Service},
@@ -21,7 +21,7 @@ use super::{
     paused, process, resumed, retried, shop, step, submission, submitted, wait, who,
 };
 
-/// A single happening in the life of an execution.
+/// One randomly generated action in the history of an execution.
 #[derive(Debug, Clone)]
 pub enum Happening {
     Planner,
@@ -29,7 +29,7 @@ pub enum Happening {
     Executor(u128, Wake),
     Result {
         step: usize,
-        /// Distance from the last attempt, which has 0.
+        /// The number of attempts before the latest one; 0 is the latest.
         back: u32,
         outcome: End,
     },
@@ -49,9 +49,9 @@ pub enum Happening {
     Install,
     Hold(&'static str),
     Lift(&'static str),
-    /// The message that step `c` of the last plan waits for, or a comment.
+    /// The signal that step `c` of the last plan waits for, or a comment.
     Tell(bool),
-    /// Other inputs for a step that waits for votes, or a retry from a step on.
+    /// A correction of a step that is waiting for approval, or a retry from a step.
     Change(usize, bool),
 }
 
@@ -78,7 +78,7 @@ pub struct Beginning {
     pub start: Start,
     pub mode: Mode,
     pub deadline: Option<i64>,
-    /// Set if the execution runs as far as it can before anything else happens.
+    /// Whether the execution runs as far as it can before the first action.
     pub settled: bool,
 }
 
@@ -90,14 +90,14 @@ fn at_once(id: &str) -> Value {
     step
 }
 
-/// A step that `ops/act` undoes.
+/// A step that is compensated by `ops/act`.
 fn undone(id: &str) -> Value {
     let mut step = step(id);
     step["compensate"] = json!({ "uses": "ops/act" });
     step
 }
 
-/// Plans of different shapes; the last but one does not compile.
+/// Plans of different shapes. The second-to-last one does not compile.
 fn plans() -> Vec<Value> {
     vec![
         draft(&[step("a"), step("b")]),
@@ -226,7 +226,7 @@ pub fn begin(beginning: &Beginning) -> World {
     }
 }
 
-/// Applies a happening, and checks each decision on the way.
+/// Applies an action, and checks each resulting decision.
 pub fn happen(mut world: World, happening: &Happening) -> World {
     let input = match happening {
         Happening::Planner => Input::Planner,
@@ -318,7 +318,7 @@ fn corrected(mut world: World, step: usize) -> World {
     world
 }
 
-/// Does a step again, and all that was done after it.
+/// Repeats a step and all steps that completed after it.
 fn retried_from(mut world: World, step: usize) -> World {
     let Some(run) = world.known().run_id() else {
         return world;
@@ -355,8 +355,8 @@ fn told(mut world: World, is_signal: bool) -> World {
     world
 }
 
-/// Decides `input` again and again until nothing follows. Each decision is also cut off after every
-/// event, and must continue from there as if it had not been cut off.
+/// Decides `input` repeatedly until no more events result. Each decision is also interrupted after every event, and
+/// must then resume with exactly the remaining events.
 fn decide_to_rest(mut world: World, input: &Input) -> World {
     let mut rounds = 0;
     loop {
@@ -377,7 +377,7 @@ fn decide_to_rest(mut world: World, input: &Input) -> World {
             world.known();
         }
         rounds += 1;
-        assert!(rounds < 100, "{input:?} never comes to rest");
+        assert!(rounds < 100, "{input:?} never stops producing events");
         let once = match input {
             Input::Planner | Input::Verifier | Input::Executor(..) => false,
             Input::Submit(_)
@@ -398,12 +398,18 @@ fn decide_to_rest(mut world: World, input: &Input) -> World {
     match input {
         Input::Planner => {
             for wait in waits::of_planner(&world.state) {
-                assert!(wait.due > at(world.now), "the planner parks: {wait:?}");
+                assert!(
+                    wait.due > at(world.now),
+                    "the planner left a due timer: {wait:?}"
+                );
             }
         }
         Input::Executor(..) => {
             for wait in world.waits() {
-                assert!(wait.due > at(world.now), "an executor parks: {wait:?}");
+                assert!(
+                    wait.due > at(world.now),
+                    "an executor left a due timer: {wait:?}"
+                );
             }
             // No other process has anything to do either.
             let nobody = EventId::of(Uuid::from_u128(0xdead));
@@ -426,7 +432,7 @@ fn is_blocked(step: &Step) -> bool {
     step.open_block().is_some()
 }
 
-/// Picks one of the steps for which `so` holds, or any step if there is none.
+/// Picks a step that satisfies `so`, or any step if none does.
 fn pick(world: &World, index: usize, so: impl Fn(&Step) -> bool) -> &'static str {
     let steps = world.known().steps();
     let mut fitting = STEPS.iter().filter(|id| {
@@ -495,7 +501,7 @@ fn may_pause(world: &World, is_paused: bool) -> bool {
     }
 }
 
-/// Lets a person say something of a step, if there is anything to say.
+/// Resolves a step, if any step can be resolved.
 fn resolved(mut world: World, step: usize, resolution: Resolution) -> World {
     let answer = Answer {
         step: pick(&world, step, Step::may_be_resolved).parse().unwrap(),
@@ -528,7 +534,7 @@ fn may_retry(world: &World) -> bool {
     }
 }
 
-/// Lets planner, verifier and an executor work until none has anything to do.
+/// Runs the planner, the verifier and an executor until all are idle.
 pub fn settle(mut world: World) -> World {
     loop {
         let before = world.log.len();
@@ -545,7 +551,7 @@ pub fn settle(mut world: World) -> World {
     }
 }
 
-/// Checks that a settled execution has ended or still waits for something.
+/// Checks that an idle execution has finished or is still waiting for something.
 pub fn assert_not_stuck(world: &World) {
     let known = world.known();
     let waits = world.waits().len() + waits::of_planner(&world.state).len();
@@ -554,12 +560,12 @@ pub fn assert_not_stuck(world: &World) {
     let is_held = waits::held(&world.state, at(world.now)).is_some();
     assert!(
         known.is_ended() || waits > 0 || in_flight || is_paused || is_held,
-        "nothing will ever wake it: {:#?}",
+        "the execution is stuck: {:#?}",
         known.stage
     );
 }
 
-/// Supplies everything that is waited for until the execution has ended.
+/// Supplies everything that the execution waits for, until it finishes.
 pub fn finish(mut world: World) -> World {
     for _ in 0..40 {
         world = settle(world);
@@ -601,7 +607,7 @@ pub fn finish(mut world: World) -> World {
         world = happen(world, &Happening::Start(None));
         world.now += 10 * MINUTE;
     }
-    panic!("it never ends: {:#?}", world.known().stage);
+    panic!("the execution never finishes: {:#?}", world.known().stage);
 }
 
 impl World {

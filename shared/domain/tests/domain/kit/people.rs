@@ -1,4 +1,4 @@
-//! The people, processes and times of the tests.
+//! The users, processes and timestamps that the tests use.
 
 use contracts::{
     facts::{Actor, ActorType},
@@ -16,13 +16,13 @@ pub fn workspace() -> WorkspaceId {
     "acme".parse().unwrap()
 }
 
-/// `ms` after the beginning of every test.
+/// Returns the timestamp `ms` milliseconds after the start of the test.
 pub fn at(ms: i64) -> Timestamp {
     Timestamp::from_millis(1_700_000_000_000 + ms)
 }
 
-/// Returns the actor of this name. `sam` makes all requests, `eve` holds no grant, `bot…` are
-/// agents, and all others may approve. `ann/bob` is bob, who acts under the name of ann.
+/// Returns the actor with this name. `sam` is the requester, `eve` has no grants, names that start with `bot` are
+/// agents, and all others can approve. `ann/bob` is bob acting under ann's name.
 pub fn who(name: &str) -> Actor {
     let (name, via) = match name.split_once('/') {
         Some((name, via)) => (name, Some(via.parse().unwrap())),
@@ -44,7 +44,7 @@ pub fn who(name: &str) -> Actor {
     }
 }
 
-/// The process of an executor, from its start to its end.
+/// The identity of one executor process, from startup to exit.
 pub fn process(number: u128) -> Incarnation {
     Incarnation::of(Uuid::from_u128(number))
 }

@@ -1,4 +1,4 @@
-//! One event of each name, fitted to a state.
+//! A sample event of each type, adapted to a state.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ fn honest() -> World {
     given(&[step("a"), after("b", &["a"])]).judged()
 }
 
-/// An event of this name that fits the state as far as possible.
+/// Returns an event of this type that matches the state as closely as possible.
 pub fn sample(name: EventName, world: &World) -> Event {
     let known = world.state.known();
     let execution_id = execution_id();

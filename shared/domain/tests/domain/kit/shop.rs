@@ -1,4 +1,4 @@
-//! A catalogue that is filled by events, each sealed as in the log.
+//! A catalog that is built from events, each sealed as it is in the log.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ pub struct Shop {
 }
 
 impl Shop {
-    /// A catalogue with only the built-in skills.
+    /// A catalog with only the built-in skills.
     pub fn empty() -> Self {
         Self {
             catalogue: Catalogue::empty(),
@@ -42,7 +42,7 @@ impl Shop {
         }
     }
 
-    /// A catalogue with the skill `ops` and the policy `base`.
+    /// A catalog with the skill `ops` and the policy `base`.
     pub fn stocked() -> Self {
         let mut shop = Self::empty();
         shop.install("ops", "1.0.0", &ops());
@@ -142,7 +142,7 @@ impl Shop {
         self.append(&aggregate, lifted.into(), Service::Intake);
     }
 
-    /// Makes the bundle of this name the active one.
+    /// Activates the named bundle.
     pub fn activate(&mut self, name: &str) {
         let bundle = bundle(name);
         let hash = policy(name);
@@ -182,7 +182,7 @@ pub fn bundle(name: &str) -> Bundle {
     }
 }
 
-/// The hash of the bundle of this name.
+/// Returns the hash of the named bundle.
 pub fn policy(name: &str) -> Digest {
     bundle(name).hash().unwrap()
 }
@@ -199,7 +199,7 @@ pub fn manifest(key: &str, version: &str, metadata: &Value) -> SkillManifest {
     .unwrap()
 }
 
-/// `act` takes and gives anything; `lookup` and `refund` are strict.
+/// `act` accepts and returns any value; `lookup` and `refund` have strict schemas.
 pub fn ops() -> Value {
     json!({ "actions": {
         "act": { "input": {}, "output": {}, "effect": "write", "risk": "low" },
@@ -242,7 +242,7 @@ pub fn ops() -> Value {
     }})
 }
 
-/// Actions with different rules about what may be repeated.
+/// Actions with different rules for repeating a call.
 pub fn bank() -> Value {
     let action = |effect: &str, more: Value| {
         let mut action = json!({ "input": {}, "output": {}, "effect": effect, "risk": "low" });

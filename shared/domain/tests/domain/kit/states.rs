@@ -11,7 +11,7 @@ use super::{
     submission, submitted, tried,
 };
 
-/// Every kind of state, each with a step `a` if there is a plan.
+/// Returns every kind of state. Each plan has a step `a`.
 pub fn states() -> Vec<(&'static str, World)> {
     let awaiting = || submitted(submission(None)).when(Input::Planner);
     let steps = [step("a"), after("b", &["a"])];
@@ -49,7 +49,7 @@ pub fn states() -> Vec<(&'static str, World)> {
             .when_woken(1)
     };
     vec![
-        ("nothing", World::empty()),
+        ("does not exist", World::empty()),
         ("received", given(&steps)),
         (
             "received, stopping",
@@ -58,15 +58,15 @@ pub fn states() -> Vec<(&'static str, World)> {
         ("awaiting a draft", awaiting()),
         ("drafted", awaiting().when(Input::Offer(draft(&steps)))),
         (
-            "draft refused",
+            "draft rejected",
             awaiting()
                 .when(Input::Offer(draft(&[])))
                 .when(Input::Planner),
         ),
         ("compiled", given(&steps).planned()),
         ("verified", given(&steps).judged()),
-        ("verified, by hand", by_hand()),
-        ("verified, observed", observed()),
+        ("verified, manual start", by_hand()),
+        ("verified, in observe mode", observed()),
         ("verified, blocked", unrejected()),
         (
             "verified, stopping",
@@ -74,17 +74,17 @@ pub fn states() -> Vec<(&'static str, World)> {
         ),
         ("a is blocked", given(&steps).says("a", assist()).driven()),
         ("a is proposed", proposed()),
-        ("a is started", running()),
+        ("a is running", running()),
         ("a is accepted", accepted()),
         (
-            "a waits to be tried again",
+            "a is waiting for a retry",
             given(&[tried("a", 2)]).driven().when_failed("a"),
         ),
         ("a is completed, b is not", running().when_succeeded("a")),
-        ("all is completed", done()),
-        ("a is started, paused", with(running(), EventName::Paused)),
+        ("all steps are completed", done()),
+        ("a is running, paused", with(running(), EventName::Paused)),
         (
-            "a is started, stopping",
+            "a is running, stopping",
             running().when(Input::Cancel("sam")),
         ),
         ("a has failed, stopping", running().when_failed("a")),
@@ -94,13 +94,13 @@ pub fn states() -> Vec<(&'static str, World)> {
         ),
         ("completed", done().when_woken(1)),
         ("failed", failed()),
-        ("failed, a may have been done", in_doubt()),
+        ("failed, a has an unknown outcome", in_doubt()),
         ("cancelled", done().when(Input::Cancel("sam")).when_woken(1)),
         ("retried", with(failed(), EventName::RetryRequested)),
     ]
 }
 
-/// Stores an event that no command or decider of this version writes.
+/// Stores a sample event directly, bypassing the commands and deciders.
 pub fn with(mut world: World, event: EventName) -> World {
     let event = sample(event, &world);
     world.store(event, Service::Executor, None);
