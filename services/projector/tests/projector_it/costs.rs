@@ -1,4 +1,4 @@
-//! Answers that show little of a long history read little of it.
+//! Responses that show a small part of a long history read only a small part of it.
 
 use std::sync::{
     Arc,
@@ -37,14 +37,14 @@ use serde_json::{Value, json};
 
 use super::world::{READER, World, start};
 
-/// A log that counts the events it is asked for.
+/// A log that counts the events read from it.
 struct Counted {
     journal: MemoryJournal,
     read: Arc<AtomicUsize>,
 }
 
 #[tokio::test]
-async fn a_record_costs_what_it_shows_and_not_its_history() {
+async fn getting_a_record_does_not_read_its_history() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut long = world.story.long(300).await;
@@ -73,7 +73,7 @@ async fn a_record_costs_what_it_shows_and_not_its_history() {
     };
     assert_eq!(found["execution"], expected().await);
 
-    // Each answer reflects the last event.
+    // Each response reflects the latest event.
     for _ in 0..5 {
         long.goes_on().await;
         let next = caller.ok(&path).await;
@@ -85,7 +85,7 @@ async fn a_record_costs_what_it_shows_and_not_its_history() {
     assert_eq!(part["nextAfter"], 253);
     assert_eq!(read.load(Ordering::Relaxed), 0, "the history was read");
 
-    // If a reader resumes from the position of an answer, only the end of the history is read.
+    // When a reader resumes from the position in a response, only the end of the history is read.
     let list: Value = caller.ok(&format!("/v1/executions?atLeast={end}")).await;
     let at = list["position"].as_str().unwrap();
     let mut feed = caller.watch(&long.id.to_string(), Some(at)).await;
@@ -209,10 +209,9 @@ impl Journal for Counted {
     }
 }
 
-/// The fold of a very large execution must be kept, because each new event would otherwise cost its whole
-/// history.
+/// The fold of a very large execution must stay cached, or each new event would require reading its whole history.
 #[test]
-fn the_fold_that_was_used_last_is_kept_however_large() {
+fn most_recently_used_fold_stays_cached_regardless_of_size() {
     let aggregate = |number: u8| {
         let id = uuid::Uuid::from_u128(u128::from(number));
         AggregateId::execution("acme".parse().unwrap(), ExecutionId::of(id))

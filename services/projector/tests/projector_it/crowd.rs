@@ -1,4 +1,4 @@
-//! Many readers at once, and a process that dies under them.
+//! Many concurrent readers, with the projector killed while they read.
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -22,17 +22,17 @@ const OF_EXECUTIONS: usize = 176;
 
 const EXECUTIONS: usize = 8;
 
-/// The number of times the projector dies, and the number of messages that readers receive before each death.
-/// Most readers are then in the middle of the stored events.
+/// How many times the projector is killed, and how many messages the readers receive before each kill. Most readers
+/// are then partway through the stored events.
 const DEATHS: usize = 3;
 const DIES_AFTER: usize = 300;
 
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// The events that a reader has received: by stream, their sequences and ids in the order of arrival.
+/// The sequences and IDs of the events that a reader has received, by stream and in order of arrival.
 type Read = BTreeMap<String, Vec<(u64, String)>>;
 
-/// Reads until `count` events have come, over as many connections as it takes.
+/// Reads until `count` events have arrived, reconnecting as often as needed.
 async fn read_all(
     client: reqwest::Client,
     number: usize,
@@ -54,13 +54,13 @@ async fn read_all(
             200 => connections += 1,
             // Everything was read.
             204 => return (read, connections),
-            // There are too many readers, or the projector lags behind. The answer says how long to wait.
+            // There are too many readers, or the projector is lagging. The response specifies how long to wait.
             429 | 503 => {
                 let wait = feed.response.headers()["retry-after"].to_str().unwrap();
                 tokio::time::sleep(Duration::from_secs(wait.parse().unwrap())).await;
                 continue;
             }
-            status => panic!("{path} answers {status}"),
+            status => panic!("{path} returned {status}"),
         }
         loop {
             if count.borrow().is_some_and(|count| events >= count) {
@@ -81,7 +81,7 @@ async fn read_all(
     }
 }
 
-/// Runs the executions to their ends, and submits others meanwhile.
+/// Runs the executions to completion while submitting others.
 async fn run(story: Arc<Story>, ids: Vec<ExecutionId>) {
     for round in 0.. {
         let mut went_on = false;
@@ -97,8 +97,8 @@ async fn run(story: Arc<Story>, ids: Vec<ExecutionId>) {
     }
 }
 
-/// Returns the events that a reader of the workspace must receive, and their number. These readers may not
-/// see events of skills and policies.
+/// Returns the events that a workspace reader must receive, and their count. These readers are not allowed to see
+/// skill and policy events.
 async fn in_the_log(story: &Story) -> (Read, usize) {
     let (mut expected, mut count) = (Read::new(), 0);
     for stream in story.journal.streams() {
@@ -116,7 +116,7 @@ async fn in_the_log(story: &Story) -> (Read, usize) {
 }
 
 #[tokio::test]
-async fn two_hundred_readers_read_everything_once_whatever_dies() {
+async fn two_hundred_readers_get_every_event_once_across_projector_kills() {
     let broker = Broker::start().await;
     let story = Arc::new(Story::new(Arc::clone(&broker.journal)));
     story.activate(&default_bundle()).await;
@@ -151,7 +151,7 @@ async fn two_hundred_readers_read_everything_once_whatever_dies() {
         of_executions.push((id, reading));
     }
 
-    // Executions run while the projector dies and comes back.
+    // Executions run while the projector is killed and restarted.
     let running = tokio::spawn(run(Arc::clone(&story), ids.clone()));
     for death in 1..=DEATHS {
         let before = *total.borrow();
@@ -159,7 +159,7 @@ async fn two_hundred_readers_read_everything_once_whatever_dies() {
         let enough = total.wait_for(|total| *total >= before + DIES_AFTER);
         timeout(PATIENCE, enough)
             .await
-            .expect("readers read")
+            .expect("the readers should make progress")
             .unwrap();
         tell.send_replace(None);
         process.kill9().await;
@@ -176,7 +176,7 @@ async fn two_hundred_readers_read_everything_once_whatever_dies() {
     for reading in of_workspace {
         let (read, opened) = timeout(left(), reading)
             .await
-            .expect("it reads all")
+            .expect("the reader should receive every event")
             .unwrap();
         assert_eq!(read, expected);
         connections += opened;
@@ -184,7 +184,7 @@ async fn two_hundred_readers_read_everything_once_whatever_dies() {
     for (id, reading) in of_executions {
         let (read, opened) = timeout(left(), reading)
             .await
-            .expect("it reads all")
+            .expect("the reader should receive every event")
             .unwrap();
         let history = story.history(&story.aggregate(id)).await;
         let history: Vec<Value> = history

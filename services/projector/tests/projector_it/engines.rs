@@ -1,4 +1,4 @@
-//! The threads on which verdicts are explained, and the bundles that are kept for it.
+//! The threads that compute policy explanations, and the cache of bundles that they use.
 
 use std::{
     collections::BTreeSet,
@@ -58,9 +58,9 @@ async fn loads(engines: &Engines, (hash, json): (Digest, String)) -> bool {
     judged.await.unwrap()
 }
 
-/// The first question would block here forever if it were judged on the thread of the service.
+/// The first evaluation would block forever if it ran on the service's thread.
 #[tokio::test]
-async fn few_are_judged_at_once_and_none_on_the_thread_of_the_service() {
+async fn evaluations_have_bounded_concurrency_and_run_off_the_service_thread() {
     let engines = Arc::new(Engines::default());
     let (began, mut all_began) = tokio::sync::mpsc::unbounded_channel();
     let (go_on, waits) = mpsc::channel::<()>();
@@ -95,9 +95,9 @@ async fn few_are_judged_at_once_and_none_on_the_thread_of_the_service() {
     assert_eq!(most.load(Ordering::SeqCst), JUDGED_AT_ONCE);
 }
 
-/// Questions of one principal wait for each other. A question of another principal does not wait for them.
+/// Queries from one principal are serialized, but do not delay another principal's query.
 #[tokio::test]
-async fn many_questions_of_one_do_not_keep_out_another() {
+async fn one_principals_queries_do_not_starve_another() {
     let engines = Arc::new(Engines::default());
     let (began, mut has_begun) = tokio::sync::mpsc::unbounded_channel();
     let (go_on, waits) = mpsc::channel::<()>();
@@ -119,7 +119,7 @@ async fn many_questions_of_one_do_not_keep_out_another() {
     let other = async { engines.judge(engines.turn(&sam).await?, None, |_| ()).await };
     other
         .await
-        .expect("another has a turn while the first is judged");
+        .expect("another principal gets a turn while the first query is evaluated");
     for _ in 0..8 {
         go_on.send(()).unwrap();
     }
@@ -129,13 +129,13 @@ async fn many_questions_of_one_do_not_keep_out_another() {
 }
 
 #[tokio::test]
-async fn the_bundles_are_kept_that_were_used_last() {
+async fn most_recently_used_bundles_stay_cached() {
     let engines = Engines::default();
     let hash = |number| numbered(number, 0).0;
     for number in 0..ENGINES_MAX {
         assert!(loads(&engines, numbered(number, 0)).await);
     }
-    // The first bundle was used again, so it is no longer the next to be dropped.
+    // The first bundle was just used, so it is not the next to be evicted.
     assert!(engines.kept(&hash(0)).is_some());
     assert!(loads(&engines, numbered(ENGINES_MAX, 0)).await);
     assert!(engines.kept(&hash(1)).is_none());
@@ -150,7 +150,7 @@ async fn the_bundles_are_kept_that_were_used_last() {
 }
 
 #[tokio::test]
-async fn large_bundles_push_out_others_by_their_bytes() {
+async fn large_bundles_evict_others_by_size() {
     let engines = Engines::default();
     let large = 900 * 1024;
     let fit = TEXT_BYTES_MAX / large;
@@ -163,7 +163,7 @@ async fn large_bundles_push_out_others_by_their_bytes() {
 }
 
 #[tokio::test]
-async fn a_bundle_that_does_not_load_is_none_and_is_not_kept() {
+async fn bundle_that_fails_to_load_yields_no_engine_and_is_not_cached() {
     let engines = Engines::default();
     let (hash, _) = numbered(0, 0);
     for json in ["{", "{\"policies\":{\"a.cedar\":\"permit\"}}"] {

@@ -1,4 +1,4 @@
-//! `evidence.checkpoint` and `evidence.get`: their proofs, checked as an outsider would check them.
+//! The proofs from `evidence.checkpoint` and `evidence.get`, verified as a third party would verify them.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -23,7 +23,7 @@ use super::{
     world::{AUDITOR, Caller, READER, World},
 };
 
-/// Returns the roots over the events in the log itself, up to the position of a checkpoint.
+/// Computes the tree roots directly from the log, up to the position of a checkpoint.
 async fn of_the_log(story: &Story, checkpoint: &Checkpoint) -> BTreeMap<StreamId, Digest> {
     let mut roots = BTreeMap::new();
     for (stream, tree) in &checkpoint.trees {
@@ -46,7 +46,7 @@ async fn checkpoint(caller: &Caller, asked: &str) -> (Checkpoint, CheckpointOutp
 }
 
 #[tokio::test]
-async fn a_checkpoint_is_of_what_the_log_holds_and_grows_with_it() {
+async fn checkpoints_match_the_log_and_stay_consistent_as_it_grows() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let projector = world.projector().await;
@@ -76,7 +76,7 @@ async fn a_checkpoint_is_of_what_the_log_holds_and_grows_with_it() {
     }
     let largest = last.trees.values().map(|tree| tree.size).max();
     assert!(largest > Some(256), "{last:#?}");
-    // A caller who has seen more than the log holds now is not kept waiting for it.
+    // A request with a position beyond the end of the log returns without waiting for it.
     let beyond = last.positions().to_string().replace("c-", "c-f");
     let (now, answer) = checkpoint(&caller, &format!("since={beyond}")).await;
     assert_eq!(now.trees, last.trees);
@@ -89,7 +89,7 @@ async fn a_checkpoint_is_of_what_the_log_holds_and_grows_with_it() {
 }
 
 #[tokio::test]
-async fn an_execution_is_proved_with_what_it_was_decided_on() {
+async fn evidence_proves_an_execution_and_the_policy_it_was_decided_on() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let others = world.other_workspace();
@@ -133,7 +133,7 @@ async fn an_execution_is_proved_with_what_it_was_decided_on() {
     assert_eq!(
         events.len(),
         history.len() + 2,
-        "and the bundle, asked for and active"
+        "the history plus the bundle's request and activation events"
     );
     assert_eq!(events[2..], history);
 
@@ -148,7 +148,7 @@ async fn an_execution_is_proved_with_what_it_was_decided_on() {
 }
 
 #[tokio::test]
-async fn where_nobody_signs_there_is_no_evidence_and_that_is_said() {
+async fn evidence_is_unavailable_without_a_signing_key() {
     let world = World::unsigned();
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
     let projector = world.projector().await;
@@ -196,9 +196,9 @@ async fn with_events(database: &Path, count: u64) -> Reader {
     Reader::new(readers, vec![stream])
 }
 
-/// The log is long enough for subtrees of subtrees. Writing so many real events would take too long here.
+/// The log is long enough to have nested subtrees. Writing this many real events would take too long.
 #[tokio::test]
-async fn proofs_are_found_in_a_long_log() {
+async fn proofs_are_valid_in_a_long_log() {
     let (directory, stream) = (tempfile::tempdir().unwrap(), StreamId::Log(0));
     let count = 70_001;
     let reader = with_events(&directory.path().join("read.db"), count).await;

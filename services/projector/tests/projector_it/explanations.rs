@@ -15,7 +15,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn a_verdict_is_explained_by_the_bundle_it_was_made_by() {
+async fn verdict_is_explained_with_the_bundle_that_produced_it() {
     let world = World::new();
     let first = world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Autonomous, &chained()).await;
@@ -41,7 +41,7 @@ async fn a_verdict_is_explained_by_the_bundle_it_was_made_by() {
     assert!(policy["annotations"].is_object());
     assert_eq!(policy["effect"], "permit");
     assert_eq!(policy["steps"].as_array().unwrap().len(), 2);
-    // Judging again gives the same result, under the bundle of that time.
+    // Reevaluating under the original bundle gives the same result.
     assert_eq!(explained["reevaluation"]["same"], true, "{explained:#}");
     assert!(explained["engineVersion"].is_string());
     assert!(explained["catalogue"].is_u64());
@@ -60,7 +60,7 @@ async fn a_verdict_is_explained_by_the_bundle_it_was_made_by() {
 }
 
 #[tokio::test]
-async fn without_a_policy_everything_is_blocked_and_that_is_said() {
+async fn explanation_reports_a_blocked_verdict_when_no_policy_is_active() {
     let world = World::new();
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
     let projector = world.projector().await;
@@ -73,15 +73,15 @@ async fn without_a_policy_everything_is_blocked_and_that_is_said() {
     projector.stop().await;
 }
 
-/// One verdict was made up by someone other than the verifier. Another one names a missing bundle.
+/// One verdict is forged rather than produced by the verifier, and another refers to a missing bundle.
 #[tokio::test]
-async fn a_verdict_that_does_not_come_out_again_is_said_to_differ() {
+async fn verdict_that_cannot_be_reproduced_is_reported_as_different() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut ids = Vec::new();
     for missing in [false, true] {
         let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-        assert!(world.story.goes_on(id).await, "it is planned");
+        assert!(world.story.goes_on(id).await, "the plan should be compiled");
         world
             .story
             .decide_with(id, |judged| {

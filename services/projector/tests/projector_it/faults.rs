@@ -1,4 +1,4 @@
-//! Faults in a log or in a read model, and their consequences.
+//! How the projector handles corruption in the log or in the read model.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -47,7 +47,7 @@ async fn incidents(world: &World, about: &str) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns an entry of the log as it is stored.
+/// Returns a log entry in its raw stored form.
 async fn stored(world: &World, aggregate: &AggregateId, version: u64) -> (StreamId, Raw) {
     let history = world
         .journal
@@ -77,7 +77,7 @@ fn row(list: &Value, id: ExecutionId) -> Value {
 }
 
 #[tokio::test]
-async fn an_event_that_cannot_be_read_is_kept_said_and_passed_over() {
+async fn unreadable_event_is_stored_reported_and_skipped() {
     let world = World::new();
     let story = &world.story;
     story.activate(&default_bundle()).await;
@@ -113,9 +113,9 @@ async fn an_event_that_cannot_be_read_is_kept_said_and_passed_over() {
     assert_eq!(raised[0].0, "POISON_MESSAGE");
 }
 
-/// The id of such an event would move the reader past the missing ones.
+/// Sending the ID of such an event would move the reader past the missing events.
 #[tokio::test]
-async fn an_event_that_does_not_follow_what_was_told_is_not_told() {
+async fn feed_does_not_send_an_event_after_a_gap() {
     let world = World::new();
     let story = &world.story;
     story.activate(&default_bundle()).await;
@@ -183,7 +183,7 @@ async fn a_version_that_is_written_twice_is_an_incident() {
     );
     projector.stop().await;
 
-    // A new read model finds the same fault, and reports it once.
+    // A rebuilt read model finds the same fork without raising a second incident.
     std::fs::remove_dir_all(world.database().parent().unwrap()).unwrap();
     let projector = world.projector().await;
     let caller = projector.caller(READER);
@@ -195,9 +195,9 @@ async fn a_version_that_is_written_twice_is_an_incident() {
     projector.stop().await;
 }
 
-/// Most executions that begin have no stored events, so none are looked up. This one has some.
+/// A new execution normally has no stored events, so none are looked up. This one has some.
 #[tokio::test]
-async fn a_first_version_that_is_written_again_after_the_end_is_an_incident() {
+async fn first_version_written_again_after_completion_is_an_incident() {
     let world = World::new();
     let story = &world.story;
     story.activate(&default_bundle()).await;
@@ -217,7 +217,7 @@ async fn a_first_version_that_is_written_again_after_the_end_is_an_incident() {
 }
 
 #[tokio::test]
-async fn headers_are_kept_as_they_are_whatever_is_in_them() {
+async fn headers_with_special_characters_are_stored_unchanged() {
     let world = World::new();
     let story = &world.story;
     story.activate(&default_bundle()).await;
@@ -284,7 +284,7 @@ async fn an_event_that_is_illegal_in_its_state_is_an_incident() {
 }
 
 #[tokio::test]
-async fn a_newer_event_stops_the_read_model_before_it_and_readiness_says_why() {
+async fn event_from_a_newer_version_pauses_the_read_model_and_fails_readiness() {
     let world = World::new();
     let story = &world.story;
     let (id, before) = story.received(Mode::Autonomous, &echo()).await;
@@ -305,7 +305,7 @@ async fn a_newer_event_stops_the_read_model_before_it_and_readiness_says_why() {
     assert!(reached.get(stream) < at.sequence);
     let (status, ready) = caller.get("/readyz").await;
     assert_eq!(status, 503);
-    // The page needs no credential, so it names the position of the event and nothing about its owner.
+    // The endpoint is unauthenticated, so it reports the event's position and nothing about its owner.
     let why = ready["reasons"]["upgrade"].as_str().unwrap();
     let place = format!("at {} of `{}`", at.sequence, stream.name());
     assert!(why.contains("upgrade") && why.contains(&place), "{ready}");
@@ -316,7 +316,7 @@ async fn a_newer_event_stops_the_read_model_before_it_and_readiness_says_why() {
 }
 
 #[tokio::test]
-async fn a_read_model_that_is_ahead_of_its_log_or_of_another_one_is_refused() {
+async fn read_model_ahead_of_its_log_or_from_another_log_is_rejected() {
     let first = World::new();
     let (_, position) = first.story.received(Mode::Autonomous, &echo()).await;
     let projector = first.projector().await;
@@ -336,7 +336,7 @@ async fn a_read_model_that_is_ahead_of_its_log_or_of_another_one_is_refused() {
     }
     let error = other.projector_at(&first.database()).await.err().unwrap();
     assert!(
-        error.to_string().contains("made from another log"),
+        error.to_string().contains("built from a different log"),
         "{error:#}"
     );
     let projector = first.projector().await;
@@ -344,7 +344,7 @@ async fn a_read_model_that_is_ahead_of_its_log_or_of_another_one_is_refused() {
 }
 
 #[tokio::test]
-async fn two_projectors_on_one_database_do_not_both_go_on() {
+async fn one_of_two_projectors_sharing_a_database_exits() {
     let world = World::new();
     let (mut first, mut second) = (world.projector().await, world.projector().await);
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
@@ -354,14 +354,17 @@ async fn two_projectors_on_one_database_do_not_both_go_on() {
     };
     let other = if first_goes_on { first } else { second };
     let error = format!("{:#}", ended.unwrap_err());
-    assert!(error.contains("run one projector per database"), "{error}");
+    assert!(
+        error.contains("run only one projector per database"),
+        "{error}"
+    );
     other.stop().await;
     assert_eq!(count(&world, "SELECT COUNT(*) FROM events").await, 1);
     assert_eq!(incidents(&world, &id.to_string()).await, []);
 }
 
 #[tokio::test]
-async fn the_database_is_its_owners_alone() {
+async fn database_files_are_accessible_only_to_their_owner() {
     let world = World::new();
     let projector = world.projector().await;
     let mode =
@@ -373,7 +376,7 @@ async fn the_database_is_its_owners_alone() {
 }
 
 #[tokio::test]
-async fn a_position_of_the_catalogue_alone_is_waited_for() {
+async fn query_waits_for_a_position_in_the_catalog_stream_alone() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let projector = world.projector().await;
@@ -394,9 +397,9 @@ async fn a_position_of_the_catalogue_alone_is_waited_for() {
     );
 }
 
-/// Older rules must not fold what newer rules decided, whichever query asks for it.
+/// Older rules must not fold events decided under newer rules, regardless of the query.
 #[tokio::test]
-async fn what_newer_rules_decided_is_not_told_by_older_ones() {
+async fn execution_decided_under_newer_rules_is_not_served() {
     let world = World::new();
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
     world
@@ -425,7 +428,7 @@ async fn what_newer_rules_decided_is_not_told_by_older_ones() {
 
 /// A read model that is still being built lacks most of the data.
 #[tokio::test]
-async fn it_is_ready_once_it_has_caught_up() {
+async fn projector_is_ready_once_it_has_caught_up() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     world.projector().await.stop().await;

@@ -24,7 +24,7 @@ fn types(events: &[(String, Value)]) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_feed_tells_what_was_what_comes_and_ends_with_the_execution() {
+async fn feed_sends_past_and_live_events_and_ends_with_the_execution() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
@@ -76,7 +76,7 @@ async fn a_feed_tells_what_was_what_comes_and_ends_with_the_execution() {
         assert_eq!(event["data"], recorded.event.to_json().unwrap());
     }
 
-    // A reader may resume after any event. It misses none, and gets none twice.
+    // A reader can resume after any event without missing or repeating one.
     for (index, (last, _)) in events.iter().enumerate() {
         let mut feed = caller.watch(&id.to_string(), Some(last)).await;
         if index + 1 == events.len() {
@@ -117,7 +117,7 @@ async fn a_feed_masks_what_its_reader_may_not_see() {
 
 /// The reader has to open a new feed with a new token.
 #[tokio::test]
-async fn a_feed_ends_with_the_signed_token_it_was_opened_with() {
+async fn feed_ends_when_its_signed_token_expires() {
     let world = World::new();
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
     let directory = world.directory.path();
@@ -141,7 +141,10 @@ async fn a_feed_ends_with_the_signed_token_it_was_opened_with() {
     let mut feed = caller.watch(&id.to_string(), None).await;
     assert!(feed.next().await.is_some());
     assert_eq!(feed.next().await, None);
-    assert!(System.now().as_millis() >= end * 1000, "it ended too early");
+    assert!(
+        System.now().as_millis() >= end * 1000,
+        "the feed ended too early"
+    );
     assert_eq!(caller.get("/v1/execution.list").await.0, 401);
     projector.stop().await;
 }
@@ -159,7 +162,7 @@ async fn a_feed_ends_when_the_projector_stops() {
 
 /// A feed hides the same payloads as a trace.
 #[tokio::test]
-async fn payloads_take_the_grant_for_traces_too() {
+async fn payloads_in_feeds_also_require_the_trace_grant() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
@@ -175,7 +178,7 @@ async fn payloads_take_the_grant_for_traces_too() {
     projector.stop().await;
 }
 
-/// Opens a feed on a connection that takes data in small pieces or not at all.
+/// Opens a feed on a connection that reads in small pieces or not at all.
 pub async fn slow_reader(projector: &Projector, path: &str) -> TcpStream {
     slow_reader_as(projector, READER, path).await
 }
@@ -192,9 +195,9 @@ pub async fn slow_reader_as(projector: &Projector, name: &str, path: &str) -> Tc
     stream
 }
 
-/// The reader resumes with the last id it received, like a browser.
+/// The reader resumes with the last ID it received, like a browser.
 #[tokio::test]
-async fn a_reader_that_is_too_slow_is_let_go_and_goes_on_where_it_was() {
+async fn slow_reader_is_disconnected_and_resumes_where_it_stopped() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut long = world.story.long(1).await;
@@ -203,7 +206,7 @@ async fn a_reader_that_is_too_slow_is_let_go_and_goes_on_where_it_was() {
     let mut stream = slow_reader(&projector, &path).await;
     let mut said = vec![0; 64];
     stream.read_exact(&mut said).await.unwrap();
-    // These events exceed the reader's queue and the buffers on the way.
+    // These events overflow the reader's queue and all buffers in between.
     let mut end = long.goes_on().await;
     for _ in 0..900 {
         end = long.goes_on().await;
@@ -213,10 +216,10 @@ async fn a_reader_that_is_too_slow_is_let_go_and_goes_on_where_it_was() {
     let reading = stream.read_to_end(&mut said);
     tokio::time::timeout(Duration::from_secs(20), reading)
         .await
-        .expect("the feed ends")
+        .expect("the feed should end")
         .unwrap();
     let said = String::from_utf8(said).unwrap();
-    assert!(said.contains(": too slow: go on with `Last-Event-ID`"));
+    assert!(said.contains(": too slow: reconnect with `Last-Event-ID`"));
     let ids: Vec<&str> = said
         .lines()
         .filter_map(|line| line.strip_prefix("id: "))
@@ -235,7 +238,7 @@ async fn a_reader_that_is_too_slow_is_let_go_and_goes_on_where_it_was() {
 }
 
 #[tokio::test]
-async fn two_thousand_events_are_told_everywhere() {
+async fn history_of_two_thousand_events_is_served_by_every_endpoint() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut long = world.story.long(2000).await;
@@ -268,7 +271,7 @@ async fn two_thousand_events_are_told_everywhere() {
 
 /// A revoked credential ends the feed.
 #[tokio::test]
-async fn a_feed_ends_with_the_credential_it_was_opened_with() {
+async fn feed_ends_when_its_credential_is_revoked() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut long = world.story.long(1).await;
@@ -284,7 +287,7 @@ async fn a_feed_ends_with_the_credential_it_was_opened_with() {
         feed.next().await.unwrap();
     }
     std::fs::write(world.directory.path().join("principals.json"), "").unwrap();
-    // A file may go unchecked for this long.
+    // It can take this long to detect a file change.
     tokio::time::sleep(Duration::from_millis(1100)).await;
     long.goes_on().await;
     assert_eq!(feed.next().await, None);
@@ -292,7 +295,7 @@ async fn a_feed_ends_with_the_credential_it_was_opened_with() {
 }
 
 #[tokio::test]
-async fn one_reader_cannot_take_the_places_of_all() {
+async fn one_reader_cannot_take_all_feed_slots() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let ours = world.story.long(1).await;

@@ -1,4 +1,4 @@
-//! `execution.list` with the filters that people use.
+//! The filters of `execution.list`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -61,9 +61,9 @@ fn names<'a>(list: &Value, shelf: &BTreeMap<String, &'a str>) -> BTreeSet<&'a st
         .collect()
 }
 
-/// An observed execution is completed like one that ran. Only its mode shows that nothing was done.
+/// An execution in observe mode completes like one that ran. Only its mode shows that it had no effect.
 #[tokio::test]
-async fn what_was_only_observed_is_told_from_what_ran() {
+async fn observed_executions_are_distinguishable_from_those_that_ran() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let ran = world.story.submitted(Mode::Autonomous, &echo()).await;
@@ -114,7 +114,7 @@ async fn what_was_only_observed_is_told_from_what_ran() {
 }
 
 #[tokio::test]
-async fn each_filter_finds_what_fits_and_nothing_else() {
+async fn each_filter_returns_exactly_the_matching_executions() {
     let world = World::new();
     let shelf = shelf(&world).await;
     let projector = world.projector().await;
@@ -184,7 +184,7 @@ async fn each_filter_finds_what_fits_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn some_executions_are_found_by_their_ids() {
+async fn executions_can_be_filtered_by_id() {
     let world = World::new();
     let shelf = shelf(&world).await;
     let projector = world.projector().await;
@@ -201,7 +201,7 @@ async fn some_executions_are_found_by_their_ids() {
 }
 
 #[tokio::test]
-async fn statuses_are_counted_whatever_status_is_looked_at() {
+async fn counts_by_status_ignore_the_status_filter() {
     let world = World::new();
     shelf(&world).await;
     let projector = world.projector().await;
@@ -227,7 +227,7 @@ async fn statuses_are_counted_whatever_status_is_looked_at() {
 }
 
 #[tokio::test]
-async fn what_changed_last_comes_first() {
+async fn sorting_by_update_time_lists_the_most_recent_first() {
     let world = World::new();
     let story = &world.story;
     story.activate(&default_bundle()).await;
@@ -256,7 +256,7 @@ async fn what_changed_last_comes_first() {
 }
 
 #[tokio::test]
-async fn a_span_of_time_has_its_beginning_and_not_its_end() {
+async fn time_range_includes_its_start_and_excludes_its_end() {
     let world = World::new();
     let shelf = shelf(&world).await;
     let projector = world.projector().await;
@@ -287,9 +287,9 @@ async fn a_span_of_time_has_its_beginning_and_not_its_end() {
     projector.stop().await;
 }
 
-/// The answer lists all mistakes, each with its place.
+/// The response lists every error with its path.
 #[tokio::test]
-async fn what_is_wrong_with_a_filter_is_named_at_once() {
+async fn all_filter_errors_are_reported_together() {
     let world = World::new();
     let projector = world.projector().await;
     let caller = projector.caller(READER);

@@ -1,4 +1,4 @@
-//! Holds, and the executions that wait for them, as readers see them.
+//! Queries for holds and for the executions that they block.
 
 use contracts::{hold::HoldScope, plan::Mode};
 use policy::shipped::default_bundle;
@@ -10,7 +10,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn what_waits_for_a_hold_is_listed_and_says_who_holds_it_and_why() {
+async fn held_execution_is_listed_with_who_placed_the_hold_and_why() {
     let world = World::new();
     let scope = HoldScope::Skill("core.echo".parse().unwrap());
     world.story.activate(&default_bundle()).await;
@@ -38,7 +38,8 @@ async fn what_waits_for_a_hold_is_listed_and_says_who_holds_it_and_why() {
     );
     let said = &found["explanation"][0];
     let at = hold["placedAt"].as_str().unwrap();
-    let text = format!("Skill `core.echo` is held since {at} by `root`: a bad day.");
+    let text =
+        format!("Skill `core.echo` has been on hold since {at}, placed by `root`: a bad day.");
     assert_eq!(said["text"], text);
     assert_eq!(said["operations"], json!(["controlPlane.hold.lift"]));
 

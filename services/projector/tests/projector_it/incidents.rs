@@ -15,7 +15,7 @@ use super::{
 
 const EXECUTION: &str = "0198f3b1-0000-7000-8000-000000000001";
 
-/// Stores an incident about an aggregate, or the end of all those with a code.
+/// Raises an incident about an aggregate, or resolves all of its incidents with this code.
 async fn store(story: &Story, about: &str, code: &str, is_over: bool, at: i64) {
     let aggregate = AggregateId::incident(story.workspace.clone(), about);
     let history = story.history(&aggregate).await;
@@ -51,7 +51,7 @@ fn ids(found: &Value) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn incidents_are_listed_until_they_are_resolved_and_after() {
+async fn incidents_are_listed_before_and_after_they_are_resolved() {
     let world = World::new();
     let story = &world.story;
     store(story, EXECUTION, "POISON_MESSAGE", false, 1000).await;

@@ -1,4 +1,4 @@
-//! The data that a caller may not see.
+//! Workspace isolation and authorization of queries.
 
 use contracts::plan::Mode;
 use policy::shipped::default_bundle;
@@ -71,7 +71,7 @@ async fn each_query_needs_its_grant() {
 }
 
 #[tokio::test]
-async fn what_is_not_served_is_said() {
+async fn unknown_paths_and_methods_are_rejected() {
     let world = World::new();
     let projector = world.projector().await;
     let caller = projector.caller(READER);
