@@ -307,7 +307,7 @@ async fn event_from_a_newer_version_pauses_the_read_model_and_fails_readiness() 
     assert_eq!(status, 503);
     // The endpoint is unauthenticated, so it reports the event's position and nothing about its owner.
     let why = ready["reasons"]["upgrade"].as_str().unwrap();
-    let place = format!("at {} of `{}`", at.sequence, stream.name());
+    let place = format!("at sequence {} of `{}`", at.sequence, stream.name());
     assert!(why.contains("upgrade") && why.contains(&place), "{ready}");
     for whose in [id.to_string(), "acme".to_owned(), "dreamt".to_owned()] {
         assert!(!ready.to_string().contains(&whose), "{ready}");
