@@ -1,4 +1,4 @@
-//! An HTTP API with a path for each fault.
+//! A mock HTTP API with one path for each kind of failure.
 
 use std::sync::{Arc, Mutex};
 
@@ -14,12 +14,12 @@ use axum::{
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, runtime::Builder};
 
-/// The operations, each at a path of its name.
+/// The operations. Each is served at a path with the same name.
 pub const OPERATIONS: [&str; 8] = [
     "works", "breaks", "keeps", "later", "busy", "shut", "floods", "moves",
 ];
 
-/// A request that the API got.
+/// A request that the API received.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Asked {
     pub path: String,
@@ -40,7 +40,7 @@ impl Api {
         let routes = Router::new()
             .fallback(answer)
             .with_state(Arc::clone(&asked));
-        // It has a thread of its own, to answer while a test runs a command.
+        // The API runs on its own thread so that it can respond while a test runs a command.
         std::thread::spawn(move || {
             let runtime = Builder::new_current_thread().enable_all().build();
             runtime.unwrap().block_on(async {
@@ -52,7 +52,7 @@ impl Api {
         Self { url, asked }
     }
 
-    /// The requests for an operation.
+    /// Returns the requests received for an operation.
     pub fn asked(&self, operation: &str) -> Vec<Asked> {
         let path = format!("/{operation}");
         let asked = self.asked.lock().unwrap();
@@ -98,7 +98,7 @@ async fn answer(
         is_first
     };
     match uri.path() {
-        // The work is done, and the API fails to say so. `keeps` finds the key when it is asked again.
+        // The work is done, but the API responds with an error. `keeps` recognizes the idempotency key on a retry.
         "/breaks" | "/keeps" if is_first => {
             let why = json!({ "error": "the disk is full" });
             (StatusCode::INTERNAL_SERVER_ERROR, Json(why)).into_response()

@@ -10,7 +10,7 @@ use worker::Reply;
 
 use crate::served::Served;
 
-/// The tool `slow` meets the test at the barrier when it starts, and again before it responds.
+/// The tool `slow` synchronizes with the test at the barrier when it starts, and again before it responds.
 async fn serve(State(barrier): State<Arc<Barrier>>, Json(request): Json<Value>) -> Json<Value> {
     let tool = |name| json!({ "name": name, "inputSchema": { "type": "object" } });
     let result = match request["method"].as_str().unwrap() {

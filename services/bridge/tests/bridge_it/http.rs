@@ -1,4 +1,4 @@
-//! An HTTP API with every fault.
+//! Calls to an HTTP API that fails in various ways.
 
 use bridge::file::Tools;
 use serde_json::{Map, json};
@@ -23,7 +23,7 @@ async fn served(api: &Api) -> Served {
 }
 
 #[tokio::test]
-async fn an_answer_says_whether_anything_was_done() {
+async fn a_reply_reports_whether_the_call_may_have_taken_effect() {
     let api = Api::new();
     let served = served(&api).await;
     let done = json!({ "status": 200, "body": { "done": true } });
@@ -70,7 +70,7 @@ async fn an_answer_says_whether_anything_was_done() {
         assert_eq!(served.call(action).await, reply, "{action}");
         let asked = api.asked(action);
         assert_eq!(asked.len(), 1, "{action}");
-        // Nobody else needs to know how a step is reported.
+        // Only actions that report later receive the token for reporting the step.
         assert_eq!(asked[0].token.is_some(), action == "later", "{action}");
     }
     served.done().await;

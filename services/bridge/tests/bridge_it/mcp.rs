@@ -1,4 +1,4 @@
-//! An MCP server with every fault, as a child process of the bridge.
+//! An MCP server that fails in various ways, running as a child process of the bridge.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -14,7 +14,7 @@ use crate::{served::Served, world::directory};
 
 pub const SERVER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bridge_it/server.sh");
 
-/// The faulty server, whose tools were imported before they show their faults.
+/// The faulty server. Its tools are imported before they misbehave.
 struct Faulty {
     served: Served,
     directory: TempDir,
@@ -48,12 +48,12 @@ impl Faulty {
         }
     }
 
-    /// The calls that the server began.
+    /// Returns the calls that the server started.
     fn calls(&self) -> Vec<String> {
         calls(&self.directory.path().join("calls"))
     }
 
-    /// Checks that the next call works, whatever this one did to the server.
+    /// Checks that the next call succeeds, regardless of what the previous one did to the server.
     async fn still_works(self, calls: &[&str]) {
         assert_eq!(self.served.call("works").await, text("done"));
         assert_eq!(self.calls(), [calls, &["works"]].concat());
@@ -79,7 +79,7 @@ fn failure(reply: Reply) -> Failure {
 }
 
 #[tokio::test]
-async fn a_tool_that_hangs_may_have_acted_and_holds_up_no_other() {
+async fn a_hanging_tool_has_an_unknown_outcome_and_blocks_no_other_call() {
     let faulty = Faulty::attached().await;
     let served = &faulty.served;
     let (hung, worked) = tokio::join!(
@@ -93,7 +93,7 @@ async fn a_tool_that_hangs_may_have_acted_and_holds_up_no_other() {
 }
 
 #[tokio::test]
-async fn a_server_that_dies_in_a_call_may_have_acted_and_is_started_again() {
+async fn a_server_crash_during_a_call_gives_an_unknown_outcome_and_a_restart() {
     let faulty = Faulty::attached().await;
     let died = failure(faulty.served.call("dies").await);
     assert!(died.may_have_been_done && died.retryable, "{died:?}");
@@ -102,7 +102,7 @@ async fn a_server_that_dies_in_a_call_may_have_acted_and_is_started_again() {
 }
 
 #[tokio::test]
-async fn a_tool_that_is_not_what_was_signed_is_not_called() {
+async fn a_tool_that_differs_from_its_signed_definition_is_not_called() {
     let faulty = Faulty::attached().await;
     assert_eq!(faulty.served.call("changes").await, text("done"));
     let changed = failure(faulty.served.call("works").await);
@@ -118,7 +118,7 @@ async fn a_tool_that_is_not_what_was_signed_is_not_called() {
 }
 
 #[tokio::test]
-async fn a_flood_is_not_read_to_its_end_and_the_call_has_acted() {
+async fn an_oversized_response_is_cut_off_and_the_outcome_is_unknown() {
     let faulty = Faulty::attached().await;
     let flooded = failure(faulty.served.call("floods").await);
     assert_eq!(flooded.code, "OUTPUT_TOO_LARGE");
@@ -130,7 +130,7 @@ async fn a_flood_is_not_read_to_its_end_and_the_call_has_acted() {
 }
 
 #[tokio::test]
-async fn a_server_that_asks_for_a_person_or_a_model_is_told_no_and_goes_on() {
+async fn requests_for_user_or_model_input_are_declined_and_the_call_continues() {
     let faulty = Faulty::attached().await;
     let asked = faulty.served.call("asks").await;
     assert_eq!(asked, text("person: no, model: no"));
@@ -138,7 +138,7 @@ async fn a_server_that_asks_for_a_person_or_a_model_is_told_no_and_goes_on() {
 }
 
 #[tokio::test]
-async fn a_tool_that_reports_an_error_may_have_acted_and_says_why() {
+async fn a_tool_error_has_an_unknown_outcome_and_includes_the_message() {
     let faulty = Faulty::attached().await;
     let failed = failure(faulty.served.call("fails").await);
     let expected = Failure {

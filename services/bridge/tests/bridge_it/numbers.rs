@@ -1,4 +1,4 @@
-//! Long numbers keep their digits on the way to an MCP server and back.
+//! Long numbers keep all their digits in the round trip to an MCP server.
 
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ const NUMBERS: &str = r#"{"rate":0.123456789012345678,"wei":10000000000000000000
 const HELLO: &str = r#"{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},"serverInfo":{"name":"n","version":"1"}}"#;
 const TOOLS: &str = r#"{"tools":[{"name":"echo","inputSchema":{"type":"object"},"outputSchema":{"type":"object"}}]}"#;
 
-/// Returns the numbers only if it received them with all their digits, or the argument `short`.
+/// A server that returns the numbers only if it received them with all their digits, or received the argument
+/// `short`.
 const SCRIPT: &str = r#"
 while IFS= read -r message; do
     id=$(printf '%s\n' "$message" | sed -n 's/.*"id":\([0-9]*\).*/\1/p')
@@ -82,7 +83,7 @@ async fn over_http() {
 }
 
 #[test]
-fn only_halves_of_surrogate_pairs_are_replaced() {
+fn only_unpaired_surrogates_are_replaced() {
     let json = br#""\ud83d\ude00 \\ud83d \ud83d\ud83d\ude00 \ude00 \ud83d""#;
     let text: String = serde_json::from_slice(&without_lone_surrogates(json)).unwrap();
     assert_eq!(text, "😀 \\ud83d \u{fffd}😀 \u{fffd} \u{fffd}");

@@ -92,7 +92,7 @@ impl Attached {
         self.api.call(&call, Duration::from_mins(1)).await
     }
 
-    /// The request that a call of `run` sends.
+    /// Calls `run` and returns the request that was sent.
     async fn sent(&self, inputs: Value) -> Recorded {
         let response = self.call("run", inputs).await;
         let last = self.recorded.lock().unwrap().pop();
@@ -100,7 +100,7 @@ impl Attached {
     }
 }
 
-/// A document with one operation, `run`.
+/// Returns a document with one operation, `run`.
 fn document(method: &str, path: &str, mut operation: Value) -> Value {
     operation["operationId"] = json!("run");
     json!({

@@ -1,4 +1,4 @@
-//! An MCP server that is reached over HTTP, floods its callers, asks them something, and goes away.
+//! An MCP server over HTTP that sends oversized responses, requests input, and shuts down.
 
 use std::thread::JoinHandle;
 
@@ -31,7 +31,7 @@ impl Server {
         let url = format!("http://{}/mcp", listener.local_addr().unwrap());
         let stop = CancellationToken::new();
         let stopped = stop.clone();
-        // All connections end with the runtime of this thread.
+        // All connections close when this thread's runtime is dropped.
         let thread = std::thread::spawn(move || {
             let runtime = Builder::new_current_thread().enable_all().build();
             runtime.unwrap().block_on(async {
@@ -87,7 +87,7 @@ async fn answer(Json(asked): Json<Value>) -> Response {
 }
 
 #[tokio::test]
-async fn a_server_elsewhere_may_flood_ask_and_go_away_too() {
+async fn oversized_responses_input_requests_and_outages_of_a_remote_server_are_handled() {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let server = Server::start();
     let reached = McpServer::Http(Remote {
@@ -101,7 +101,7 @@ async fn a_server_elsewhere_may_flood_ask_and_go_away_too() {
     let Tools::Mcp(mut tools) = offered.found.tools else {
         panic!("the import found no MCP server");
     };
-    // A call waits this long for a server that is away.
+    // A call waits this long for an unavailable server.
     tools.start_timeout_ms = Some(5000);
     let bridge = Served::with(Tools::Mcp(tools)).await;
     for (action, expected) in [
@@ -142,7 +142,7 @@ async fn a_server_elsewhere_may_flood_ask_and_go_away_too() {
         (code.as_str(), may_have_been_done),
         ("TOOL_UNREACHABLE", false)
     );
-    // Addresses of such servers often hold a secret.
+    // The URLs of such servers often contain a secret.
     let unreached = import::ask(reached, import::Timeouts::default())
         .await
         .unwrap_err()

@@ -1,4 +1,4 @@
-//! A bridge at a broker, called as the executor calls.
+//! A bridge connected to a broker, called the way the executor calls it.
 
 use std::{
     sync::atomic::{AtomicU32, Ordering},
@@ -22,7 +22,7 @@ use worker::{Call, Limits, Reply, ServeError, Worker};
 const WORKSPACE: &str = "demo";
 const ENTRY_POINT: &str = "faulty";
 
-/// The longest time for a call that should end by itself. It is generous, because tests share the cores.
+/// The timeout for a call that is expected to finish. It is generous because tests share the CPU cores.
 const PATIENCE: Duration = Duration::from_mins(1);
 
 pub struct Served {
@@ -35,7 +35,7 @@ pub struct Served {
 
 impl Served {
     pub async fn with(tools: Tools) -> Self {
-        // Fails if another test was first, which does no harm.
+        // Fails harmlessly if another test has already installed the provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let server = NatsServer::start(ServerOptions::default()).await;
         let worker = Worker::connect(&server.url(), "worker", "", Limits::default()).await;
@@ -55,9 +55,9 @@ impl Served {
             serving,
             _server: server,
         };
-        // The broker says at once that nobody answers, until the bridge has subscribed.
+        // Until the bridge has subscribed, the broker immediately reports that there is no responder.
         while bridge.ask(b"{}".to_vec()).await.is_none() {
-            assert!(!bridge.serving.is_finished(), "the bridge has ended");
+            assert!(!bridge.serving.is_finished(), "the bridge has exited");
         }
         bridge
     }
@@ -76,7 +76,7 @@ impl Served {
         self.call_with(action, json!({}), within).await
     }
 
-    /// Calls an action under a key of its own.
+    /// Calls an action with a unique idempotency key.
     pub async fn call_with(
         &self,
         action: &str,
@@ -106,7 +106,7 @@ impl Served {
         Reply::decode(&answer.unwrap().payload).unwrap()
     }
 
-    /// Stops the bridge, which answers what it has begun.
+    /// Stops the bridge, which first finishes its in-flight calls.
     pub async fn done(self) {
         self.stop.cancel();
         self.serving.await.unwrap().unwrap();

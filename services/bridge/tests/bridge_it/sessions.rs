@@ -24,7 +24,7 @@ use crate::{served::Served, world::directory};
 struct Server {
     /// The number of the only valid session.
     session: u32,
-    /// The status and the JSON-RPC error code for an unknown session. Without a code the body is text.
+    /// The status and the JSON-RPC error code for an unknown session. Without a code, the body is plain text.
     rejection: (u16, Option<i32>),
     token: String,
     calls: u32,
@@ -143,7 +143,7 @@ async fn after_a_server_error_for_an_unknown_session_the_next_call_works() {
             let mut server = server.lock().unwrap();
             (server.session, server.rejection) = (session, rejection);
         }
-        // The call succeeds if the tools were due to be listed, because that request comes first.
+        // The call succeeds if the tool list was due for a refresh, because that request is sent first.
         match bridge.call("write").await {
             Reply::Error(failure) => assert!(failure.may_have_been_done, "{failure:?}"),
             reply => assert_eq!(reply, done()),

@@ -1,4 +1,4 @@
-//! Dialects, files and references: an operation is imported whole or skipped with the reason.
+//! Dialects, files and references: an operation is either imported completely or skipped with a reason.
 
 use std::fs;
 
@@ -104,7 +104,7 @@ fn a_long_cycle_of_references_is_validated_and_outlined() {
 }
 
 #[test]
-fn references_lead_to_local_files_below_the_root() {
+fn references_resolve_only_to_local_files_below_the_root() {
     let directory = tempfile::tempdir().unwrap();
     fs::create_dir_all(directory.path().join("api/parts")).unwrap();
     for (name, text) in [

@@ -1,4 +1,4 @@
-//! Proposed effects, splitting, and importing again.
+//! Proposed effects, splitting, and re-importing.
 
 use std::{fs, path::Path};
 
@@ -22,7 +22,7 @@ fn posting(path: &str, properties: &Value) -> Value {
 }
 
 #[test]
-fn payments_and_their_amounts_are_recognised() {
+fn payments_and_their_amounts_are_recognized() {
     let [integer, string] = ["integer", "string"].map(|kind| json!({ "type": kind }));
     let flat = json!({ "amount": integer, "currency": string });
     let money = object(&json!({ "value": string, "currency_code": string }));
@@ -68,7 +68,7 @@ fn payments_and_their_amounts_are_recognised() {
 }
 
 #[test]
-fn a_read_with_a_url_argument_is_labelled() {
+fn a_read_with_a_url_argument_is_labeled() {
     for (name, schema, is_labelled) in [
         ("imageUrl", json!({ "type": "string" }), true),
         (
@@ -255,7 +255,7 @@ fn the_edits_of_an_absent_operation_apply_when_it_returns() {
 }
 
 #[test]
-fn no_method_alone_permits_a_repetition() {
+fn the_http_method_alone_never_makes_an_action_idempotent() {
     for method in ["get", "put", "delete", "post"] {
         let described = described(&document(method, "/things", json!({})));
         assert_eq!(
@@ -384,7 +384,7 @@ fn the_actions_of_a_split_import_stay_in_their_skills() {
         "shop-part2"
     );
 
-    // The new action sorts first, and still moves no other action.
+    // The new action sorts first, but no other action moves to a different skill.
     document["paths"]["/a"] = operation;
     let changes = &import(directory.path(), &document)["changes"];
     assert_eq!(changes, &json!([{ "path": "/post_a", "to": "{…}" }]));

@@ -1,4 +1,4 @@
-//! Requests follow the document.
+//! Requests are built as the document specifies.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ use worker::Reply;
 
 use super::{Attached, action, document, with_body};
 
-/// The expected values are those of the table of style examples in the OpenAPI specification.
+/// The expected values come from the table of style examples in the OpenAPI specification.
 #[tokio::test]
 async fn every_parameter_style_is_serialized_as_specified() {
     let values = [json!(["blue", "black"]), json!({ "R": 100, "G": 200 })];
@@ -152,7 +152,7 @@ async fn a_body_with_files_is_sent_as_multipart() {
     );
 }
 
-/// An operation that accepts one schema in three formats.
+/// Returns a document whose operation accepts one schema in three formats.
 fn with_three_formats() -> Value {
     let content = json!({ "schema": { "type": "object", "properties": {
         "extra": { "nullable": true }, "tags": { "type": "array" }, "note": { "type": "string", "nullable": true },

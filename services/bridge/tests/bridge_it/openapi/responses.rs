@@ -1,4 +1,4 @@
-//! A successful call is a success, and its response is preserved.
+//! Successful calls are reported as successful, and their responses are preserved.
 
 use std::fs;
 
@@ -230,7 +230,7 @@ async fn a_rate_limited_write_is_left_to_the_executor() {
 }
 
 #[tokio::test]
-async fn a_redirect_to_a_sign_in_page_is_no_success() {
+async fn a_redirect_to_a_sign_in_page_is_not_a_success() {
     let api = attached("post", Options::default()).await;
     let expired = failure(&api, "expired").await;
     assert_eq!(
