@@ -1,7 +1,7 @@
-//! Numbers that follow from a seed, the same on every machine and for ever. A seed that is written
-//! down must still mean the same history in a year's time.
+//! Seeded pseudo-random numbers that are identical on every machine and in every version. A recorded seed must
+//! still produce the same history a year later.
 
-/// A generator of pseudo-random numbers (`SplitMix64`).
+/// A pseudo-random number generator (`SplitMix64`).
 #[derive(Debug, Clone)]
 pub struct Chance(u64);
 
@@ -10,8 +10,8 @@ impl Chance {
         Self(seed)
     }
 
-    /// The generator for one place in a history. It does not depend on how much is drawn elsewhere,
-    /// so that its numbers stay the same while the history is made shorter.
+    /// Returns the generator for one point in a history. It is independent of all other generators, so its numbers
+    /// stay the same while the history is being shrunk.
     pub fn at(seed: u64, place: impl IntoIterator<Item = u64>) -> Self {
         let mut chance = Self(seed);
         for part in place {
@@ -27,7 +27,7 @@ impl Chance {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number from 0 to `bound - 1`.
+    /// Returns a number from 0 to `bound - 1`.
     pub fn below(&mut self, bound: u64) -> u64 {
         let wide = u128::from(self.draw()) * u128::from(bound.max(1));
         u64::try_from(wide >> 64).unwrap_or(0)
@@ -55,7 +55,7 @@ impl Chance {
     }
 }
 
-/// Turns a text into a number that can be part of a place.
+/// Hashes a string to a number for use with [`Chance::at`].
 pub fn place(text: &str) -> u64 {
     text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)

@@ -1,4 +1,4 @@
-//! Counts what happened in the worlds. A case that never occurs is a gap in the simulation.
+//! Counts the cases that the simulations covered. A case that never occurs is a coverage gap.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,12 +19,12 @@ pub struct Coverage {
     /// Actions, by verb.
     pub actions: BTreeMap<String, u64>,
     pub events: BTreeMap<String, u64>,
-    /// Commands, by name, by the state that they met, and by the answer.
+    /// Commands, by name, execution state and response.
     pub commands: BTreeMap<(String, String, String), u64>,
     pub moods: BTreeMap<String, u64>,
-    /// Deaths of processes, by the point at which they died.
+    /// Process crashes, by crash point.
     pub deaths: BTreeMap<String, u64>,
-    /// Ends of executions, by kind.
+    /// Finished executions, by outcome.
     pub ends: BTreeMap<String, u64>,
     /// Executions, by each pair of features that they used.
     pub pairs: BTreeMap<(Feature, Feature), u64>,
@@ -95,17 +95,14 @@ impl fmt::Display for Coverage {
         };
         table("actions", &self.actions)?;
         table("events", &self.events)?;
-        table("ends of executions", &self.ends)?;
+        table("execution outcomes", &self.ends)?;
         table(
             "executions that used a pair of features",
             &self.named_pairs(),
         )?;
-        table("what workers did", &self.moods)?;
-        table("where processes died", &self.deaths)?;
-        writeln!(
-            f,
-            "commands, by the state they were asked in and the answer"
-        )?;
+        table("worker behaviors", &self.moods)?;
+        table("crash points", &self.deaths)?;
+        writeln!(f, "commands, by execution state and response")?;
         for ((command, state, answer), count) in &self.commands {
             writeln!(f, "  {count:>10}  {command:<28} {state:<24} {answer}")?;
         }
@@ -224,11 +221,11 @@ fn known_phase(known: &Known) -> &'static str {
     }
 }
 
-/// The name under which takeovers are counted. They are counted among the other starts too.
+/// The name under which takeovers are counted. They are also included in the count of starts.
 pub const TAKEOVER: &str = "execution.step.started (takeover)";
 
-/// The commands that have to be met in each state, under the names by which they are counted. Signals, comments
-/// and corrections are few: their answers hardly depend on the state.
+/// The commands that must be exercised in every state, by the names under which they are counted. Signals, comments
+/// and corrections are rare, because their responses hardly depend on the state.
 const COMMANDS: [&str; 14] = [
     "intent.submit",
     "intent.submit (other body)",
@@ -246,7 +243,7 @@ const COMMANDS: [&str; 14] = [
     "execution.abort",
 ];
 
-/// Events that no service decides yet, or for which this world has no reason.
+/// Events that no service emits yet, or that the simulation never causes.
 const UNREACHABLE_EVENTS: [EventName; 4] = [
     EventName::NoticesSet,
     EventName::NoticeTestRequested,
@@ -255,17 +252,17 @@ const UNREACHABLE_EVENTS: [EventName; 4] = [
 ];
 
 impl Coverage {
-    /// The cases that could have occurred and never did.
+    /// Returns the reachable cases that never occurred.
     pub fn holes(&self) -> Vec<String> {
         let mut holes = Vec::new();
         for verb in Action::VERBS {
             if !self.actions.contains_key(verb) {
-                holes.push(format!("nobody did `{verb}`"));
+                holes.push(format!("action `{verb}` was never performed"));
             }
         }
         for point in Point::ALL {
             if !self.deaths.contains_key(point.as_str()) {
-                holes.push(format!("no process died at `{point}`"));
+                holes.push(format!("no process crashed at `{point}`"));
             }
         }
         for event in EventName::ALL {
@@ -288,7 +285,9 @@ impl Coverage {
         for command in COMMANDS {
             for phase in PHASES {
                 if is_reachable(command, phase) && !asked.contains(&(command, phase)) {
-                    holes.push(format!("nobody asked for `{command}` in state `{phase}`"));
+                    holes.push(format!(
+                        "`{command}` was never requested in state `{phase}`"
+                    ));
                 }
             }
         }
@@ -298,11 +297,12 @@ impl Coverage {
 
 fn is_reachable(command: &str, phase: &str) -> bool {
     match phase {
-        // No history gets there. `schemas/answers.md` has the answers for this state.
+        // No history reaches this state. `schemas/answers.md` lists the responses for it.
         "corrupt" => false,
-        // They last until the planner stores its next event. Only luck meets them with each command.
+        // These states last only until the planner stores its next event, so other commands hit them only by
+        // chance.
         "drafted" | "draft refused" => command.starts_with("plan.compile"),
-        // Only a submission with a key can name an execution before it exists.
+        // Only a submission with an idempotency key can refer to an execution before it exists.
         "nothing" => command == "intent.submit",
         _ => true,
     }

@@ -1,8 +1,8 @@
-//! Draws a script from a seed: what people ask for, and what goes wrong.
+//! Generates a script of requests and faults from a seed.
 //!
-//! * [`faults`]: faults, and changes by operators
-//! * [`seldom`]: holds, limits, and requests in states that hardly last
-//! * [`schedules`]: schedules, and what goes wrong when their times come
+//! * [`faults`]: faults and operator changes
+//! * [`seldom`]: holds, budgets, and requests in short-lived states
+//! * [`schedules`]: schedules, and faults at their scheduled times
 //! * [`combined`]: executions that use many features at once
 
 mod combined;
@@ -29,10 +29,10 @@ use crate::{
     shop::EXPIRES_MS,
 };
 
-/// The time in which people ask and faults begin, in milliseconds.
+/// The period in which requests are sent and faults start, in milliseconds.
 const STORY_MS: u64 = 22_000;
 
-/// The plans that are drawn. A plan that is listed more often is asked for more often.
+/// The plans to choose from. A plan that is listed more often is submitted more often.
 const PLANS: &[Plan] = &[
     Plan::Echo,
     Plan::Chain,
@@ -64,7 +64,7 @@ const PLANS: &[Plan] = &[
 
 pub fn script(seed: u64) -> Script {
     let mut chance = Chance::at(seed, [place("script")]);
-    // Later additions have generators of their own, so that the rest of a seed's history stays as it was.
+    // Each later addition has its own generator, so that the rest of a seed's history stays the same.
     let mut control = Chance::at(seed, [place("control")]);
     let mut seldom = Chance::at(seed, [place("seldom")]);
     let mut undoing = Chance::at(seed, [place("undoing")]);
@@ -86,7 +86,7 @@ pub fn script(seed: u64) -> Script {
         actions.extend(execution(name, special, &mut chance));
         actions.extend(told(name, special, &mut telling));
     }
-    // A third of the worlds has no faults. What goes wrong there goes wrong by itself.
+    // A third of the scripts inject no faults, to find bugs that occur without them.
     let asked: Vec<When> = actions.iter().map(|timed| timed.when).collect();
     if chance.percent(67) {
         for _ in 0..chance.between(1, 9) {
@@ -150,7 +150,7 @@ pub fn script(seed: u64) -> Script {
     in_environment(seed, actions, &mut chance)
 }
 
-/// Draws the network, workers and streams under which the actions run.
+/// Chooses the network, workers and streams with which the actions run.
 fn in_environment(seed: u64, actions: Vec<Timed>, chance: &mut Chance) -> Script {
     Script {
         seed,
@@ -178,7 +178,7 @@ fn via(chance: &mut Chance) -> u8 {
     chance.pick(&[1, 2], 1)
 }
 
-/// The requests that people make about one execution.
+/// Generates the requests for one execution.
 fn execution(name: Name, special: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
     let drawn = chance.pick(PLANS, Plan::Chain);
     let plan = special.unwrap_or(drawn);
@@ -276,7 +276,7 @@ fn execution(name: Name, special: Option<Plan>, chance: &mut Chance) -> Vec<Time
     actions
 }
 
-/// Requests to pause, resume, retry or abort the runs of an execution.
+/// Generates requests to pause, resume, retry or abort the runs of an execution.
 fn controls(of: Name, chance: &mut Chance) -> Vec<Timed> {
     if !chance.percent(40) {
         return Vec::new();
@@ -318,8 +318,8 @@ fn controls(of: Name, chance: &mut Chance) -> Vec<Timed> {
     actions
 }
 
-/// People who say what became of a step, mostly after a run has failed. Some say something else than
-/// others, and some are asked about a draft, which is otherwise rare.
+/// Generates step resolutions, usually after a run has failed. Some contradict each other, and some arrive after a
+/// rejected draft, which is otherwise rare.
 fn resolved(of: Name, chance: &mut Chance) -> Vec<Timed> {
     if !chance.percent(50) {
         return Vec::new();
@@ -362,7 +362,7 @@ fn resolved(of: Name, chance: &mut Chance) -> Vec<Timed> {
     actions
 }
 
-/// A request about a draft that is otherwise so rare that thousands of worlds could lack it.
+/// Generates a request during drafting that is otherwise so rare that thousands of simulations could miss it.
 fn about_a_draft(of: Name, chance: &mut Chance) -> Timed {
     let via = via(chance);
     let control = |what| Action::Control { of, what, via };
@@ -388,7 +388,7 @@ fn about_a_draft(of: Name, chance: &mut Chance) -> Timed {
     }
 }
 
-/// What an execution is told from outside, mostly if it waits for that.
+/// Generates signals, comments and caller reports, mostly for executions that wait for a signal.
 fn told(of: Name, plan: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
     let is_awaited = plan == Some(Plan::Gate);
     let count = if is_awaited {
@@ -420,7 +420,7 @@ fn told(of: Name, plan: Option<Plan>, chance: &mut Chance) -> Vec<Timed> {
     actions
 }
 
-/// A correction of what waits for votes, and a retry that does again what was done.
+/// Generates a correction of a step that is pending approval, and a retry that repeats completed steps.
 fn changed(of: Name, chance: &mut Chance) -> Vec<Timed> {
     let after = |event, ms| When::After { of, event, ms };
     let mut actions = Vec::new();
@@ -443,7 +443,7 @@ fn changed(of: Name, chance: &mut Chance) -> Vec<Timed> {
     actions
 }
 
-/// An execution of many quick steps, and a person who cancels or pauses it on the way.
+/// Generates an execution with many fast steps, and a request that cancels or pauses it midway.
 fn held_back(name: Name, chance: &mut Chance) -> Vec<Timed> {
     let submit = Submit {
         name,
@@ -483,8 +483,7 @@ fn held_back(name: Name, chance: &mut Chance) -> Vec<Timed> {
     ]
 }
 
-/// Pauses an executor between the storing of a start and its request, for longer than it keeps the
-/// wake-up.
+/// Pauses an executor between storing a start and sending its request, for longer than it can hold the wake-up.
 fn stands_still_before_sending(of: Name, chance: &mut Chance) -> Timed {
     Timed {
         when: When::After {
@@ -499,7 +498,7 @@ fn stands_still_before_sending(of: Name, chance: &mut Chance) -> Timed {
     }
 }
 
-/// The events to wait for. Something else follows most of them at once.
+/// The events that can trigger an action. Most are immediately followed by another event.
 const MOMENTS: &[EventName] = &[
     EventName::IntentReceived,
     EventName::PlanDrafted,
@@ -524,7 +523,7 @@ const MOMENTS: &[EventName] = &[
     EventName::ExecutionStopping,
 ];
 
-/// An instant shortly after something has happened to an execution.
+/// Returns a time shortly after an event of an execution.
 fn moment(of: Name, chance: &mut Chance) -> When {
     When::After {
         of,
@@ -585,7 +584,7 @@ fn vote(of: Name, chance: &mut Chance) -> Vote {
     }
 }
 
-/// A request that someone makes about an execution.
+/// Generates a request for an execution.
 fn ask(of: Name, chance: &mut Chance) -> Action {
     match chance.below(100) {
         0..48 => Action::Vote(vote(of, chance)),
@@ -616,7 +615,7 @@ fn ask(of: Name, chance: &mut Chance) -> Action {
     }
 }
 
-/// An instant at which something is under way, mostly.
+/// Returns a time at which work is likely to be in progress.
 fn near(asked: &[When], executions: u64, chance: &mut Chance) -> When {
     let drawn = chance.below(100);
     if drawn < 20 {

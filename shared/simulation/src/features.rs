@@ -17,7 +17,8 @@ pub enum Feature {
     Hold,
     GlobalHold,
     Deputy,
-    /// Scripts cannot address the runs of a schedule, so it counts for every execution of its world.
+    /// Scripts cannot address the runs of a schedule, so this feature counts for every execution in a simulation
+    /// that has one.
     Schedule,
     PolicyChange,
 }
@@ -47,7 +48,7 @@ impl Feature {
     }
 }
 
-/// The features that the executions of one world have used.
+/// The features that the executions of one simulation have used.
 #[derive(Default)]
 pub struct Used(BTreeMap<ExecutionId, BTreeSet<Feature>>);
 
@@ -92,7 +93,7 @@ impl Used {
         }
     }
 
-    /// Each pair, once for every execution that used both features.
+    /// Returns each pair once for every execution that used both features.
     pub fn pairs(&self) -> impl Iterator<Item = (Feature, Feature)> {
         let is_scheduled = self
             .0

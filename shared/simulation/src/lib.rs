@@ -1,20 +1,19 @@
-//! A simulated world that follows from a seed. The real services, two processes of each, run on a
-//! log in memory, in one thread and in virtual time. People ask, workers fail, and everything that
-//! can go wrong on the way does.
+//! A deterministic, seeded simulation. The real services, with two processes each, run on an in-memory log, in one
+//! thread and in virtual time. Simulated users send requests, workers fail, and faults of every kind are injected.
+//! One such simulation is called a world.
 //!
-//! The rules are checked after every event. At the end everything must have ended, replay must
-//! agree, and the read model must say what the log says.
+//! The rules are checked after every event. At the end, every execution must have finished, replay must reproduce
+//! every decision, and the read model must match the log.
 //!
-//! There is deliberately no model of the services. The code that runs here is the code that runs in
-//! production, with another clock, another source of randomness, and another implementation of
-//! `Journal`.
+//! The services are deliberately not modeled. The production code runs here, with a different clock, source of
+//! randomness and implementation of `Journal`.
 //!
-//! * [`script`], [`draw`], [`chance`]: a history before it happens, from a seed or from a file
+//! * [`script`], [`draw`], [`chance`]: the actions to run, generated from a seed or read from a file
 //! * [`world`], [`processes`], [`people`], [`workers`], [`shop`]: the participants
-//! * [`wire`], [`sea`]: what happens to messages, to processes and to time
-//! * [`audit`], [`read_model`], [`seen`]: the rules that must hold, and what is seen of the world
-//! * [`oracle`]: the promises that must hold for effects; [`features`]: which of them met in one execution
-//! * [`run`], [`shrink`], [`coverage`], [`transcript`]: many worlds, and the reports on them
+//! * [`wire`], [`sea`]: the simulated network, process faults and time
+//! * [`audit`], [`read_model`], [`seen`]: the invariants, and the observations that they are checked against
+//! * [`oracle`]: the guarantees for effects; [`features`]: the features that each execution combined
+//! * [`run`], [`shrink`], [`coverage`], [`transcript`]: running many simulations and reporting the results
 
 pub mod audit;
 pub mod chance;

@@ -1,4 +1,4 @@
-//! The simulation as a command.
+//! The simulator's command-line interface.
 
 use std::{
     io::{IsTerminal as _, Write as _},
@@ -17,9 +17,9 @@ use simulation::{
     world,
 };
 
-/// Lives through seeded histories of the whole control plane, and says where one goes wrong.
+/// Run seeded simulations of the whole control plane and report the first rule violation.
 ///
-/// Exit codes: 0 nothing went wrong, 1 something did, 2 wrong usage.
+/// Exit codes: 0 no violation, 1 violation found, 2 usage error.
 #[derive(Parser)]
 #[command(name = "simulation", version, args_conflicts_with_subcommands = true)]
 struct Command {
@@ -31,28 +31,28 @@ struct Command {
 
 #[derive(Args)]
 struct Range {
-    /// The first seed
+    /// First seed
     #[arg(long, default_value_t = 0)]
     from: u64,
-    /// How many seeds, one after the other
+    /// Number of consecutive seeds to run
     #[arg(long, default_value_t = 1000)]
     seeds: u64,
-    /// How many worlds at once; as many as there are cores by default
+    /// Number of simulations to run in parallel (default: the number of cores)
     #[arg(long)]
     threads: Option<usize>,
-    /// Compares the rows of the read model for one seed in so many; 0 for none
+    /// Check the read model's rows for every Nth seed; 0 disables the check
     #[arg(long, default_value_t = 100)]
     read_model_every: u64,
-    /// Says how often each action, state, answer and event occurred
+    /// Report how often each action, state, response and event occurred
     #[arg(long)]
     coverage: bool,
-    /// Fails if an action, a state with a command, or an event never occurred
+    /// Fail if an action, a combination of state and command, or an event never occurred
     #[arg(long)]
     no_holes: bool,
-    /// Prints what came of it as JSON
+    /// Print the result as JSON
     #[arg(long)]
     json: bool,
-    /// Plants a bug, to see that it is found
+    /// Plant a bug to check that it is detected
     #[cfg(feature = "planted")]
     #[arg(long)]
     plant: Option<contracts::planted::Bug>,
@@ -60,24 +60,24 @@ struct Range {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Prints the script that a seed draws
+    /// Print the script that a seed generates
     Script { seed: u64 },
-    /// Plants one bug after the other, and says after how many seeds each is found
+    /// Plant each bug in turn and report how many seeds it takes to detect it
     #[cfg(feature = "planted")]
     Planted {
-        /// Only this one
+        /// Plant only this bug
         #[arg(long)]
         bug: Option<contracts::planted::Bug>,
-        /// The first seed
+        /// First seed
         #[arg(long, default_value_t = 0)]
         from: u64,
-        /// How many worlds at once; as many as there are cores by default
+        /// Number of simulations to run in parallel (default: the number of cores)
         #[arg(long)]
         threads: Option<usize>,
     },
-    /// Tells a script, or a seed, as a story
+    /// Run a script or a seed and print its history
     Tell {
-        /// A seed, or a file with a script
+        /// A seed, or the path of a script file
         what: String,
     },
 }
@@ -111,9 +111,9 @@ fn read(what: &str) -> anyhow::Result<Script> {
     }
     let path = PathBuf::from(what);
     let text = std::fs::read_to_string(&path)
-        .with_context(|| format!("`{what}` is neither a seed nor a file that can be read"))?;
+        .with_context(|| format!("`{what}` is neither a seed nor a readable file"))?;
     text.parse()
-        .with_context(|| format!("`{what}` is no script"))
+        .with_context(|| format!("invalid script `{what}`"))
 }
 
 fn tell(script: &Script) -> ExitCode {
@@ -144,7 +144,7 @@ fn many(range: &Range) -> ExitCode {
     let shows = std::io::stderr().is_terminal();
     let progress = |done: u64| {
         if shows && (done.is_multiple_of(100) || done == worlds.seeds) {
-            eprint!("\r{done} of {} worlds", worlds.seeds);
+            eprint!("\r{done} of {} simulations", worlds.seeds);
             let _ = std::io::stderr().flush();
         }
     };
@@ -165,7 +165,7 @@ fn many(range: &Range) -> ExitCode {
         print(&summary, took, range.coverage);
         #[cfg(feature = "planted")]
         if let Some(bug) = range.plant {
-            println!("`{bug}` was planted: to run it again, add `--plant {bug}`");
+            println!("`{bug}` was planted: add `--plant {bug}` to reproduce this run");
         }
     }
     let holes = if range.no_holes {
@@ -189,7 +189,7 @@ fn planting(range: &Range) -> impl Fn() + Sync + use<> {
     move || contracts::planted::plant(bug)
 }
 
-/// Searches for each planted bug, within the number of seeds that is stated for it.
+/// Searches for each planted bug within its seed limit.
 #[cfg(feature = "planted")]
 fn planted(only: Option<contracts::planted::Bug>, from: u64, threads: usize) -> ExitCode {
     use simulation::planted::{self, Hunt};
@@ -236,14 +236,14 @@ fn print(summary: &Summary, took: Duration, coverage: bool) {
         println!("{}", summary.coverage);
     }
     println!(
-        "{} worlds with {} events in {:.1} s: {}",
+        "{} simulations with {} events in {:.1} s: {}",
         summary.worlds,
         summary.events,
         took.as_secs_f64(),
         if summary.failure.is_some() {
-            "one went wrong"
+            "one failed"
         } else {
-            "nothing went wrong"
+            "all passed"
         }
     );
 }

@@ -1,8 +1,8 @@
-//! Checks the product's promises against what workers did and what approvers were shown.
+//! Checks the product's guarantees against what workers did and what approvers were shown.
 //!
-//! The oracle reads no event and calls no decider, so it finds faults in the rules themselves. It knows only the
-//! requests that people sent and the calls that workers carried out. A request counts from the moment it is sent,
-//! because its response may be lost. The oracle may therefore miss a fault, but never reports a false one.
+//! The oracle reads no events and calls no decider, so it finds bugs in the rules themselves. It knows only the
+//! requests that people sent and the calls that workers performed. A request counts from the moment it is sent,
+//! because its response may be lost. The oracle may therefore miss a violation, but never reports a false one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +15,10 @@ use crate::{
     shop::{NOTES_MAX, payments::BUDGET_MINOR},
 };
 
-/// A broken promise, and the evidence.
+/// A violated guarantee, and the evidence.
 pub type Broken = (Rule, String);
 
-/// What a worker did.
+/// An effect that a worker performed.
 #[derive(Debug, Clone)]
 pub struct Effect {
     pub execution: ExecutionId,
@@ -27,11 +27,11 @@ pub struct Effect {
     pub action: String,
     pub inputs: Value,
     pub output: Value,
-    /// False if the worker sends no valid response, so that nobody learns of the effect.
+    /// False if the worker sends no valid response, so that the effect is never reported.
     pub is_reported: bool,
 }
 
-/// What a person requested.
+/// A request that a person sent.
 #[derive(Debug, Clone)]
 pub enum Request {
     Approval {
@@ -73,7 +73,7 @@ impl Effect {
 }
 
 impl Oracle {
-    /// Notes a submission that has an idempotency key, before it is sent.
+    /// Records a submission that has an idempotency key, before it is sent.
     pub fn submitting(&mut self, execution: ExecutionId, by: Person) {
         self.requesters.insert(execution, by);
         self.governed.extend(self.is_activated.then_some(execution));
@@ -96,7 +96,7 @@ impl Oracle {
         self.has_left_window = true;
     }
 
-    /// Adds an effect to the ledger, and checks every promise that it could break.
+    /// Adds an effect to the ledger, and checks every guarantee that it could violate.
     pub fn effect(&mut self, effect: &Effect) -> Result<(), Broken> {
         self.effects.push(effect.clone());
         self.check_approval(effect)?;
@@ -120,7 +120,7 @@ impl Oracle {
         requests.map(|(_, by, request)| (*by, request))
     }
 
-    /// Everyone who may have approved exactly this effect.
+    /// Returns everyone who may have approved exactly this effect.
     fn approvers(&self, effect: &Effect) -> BTreeSet<Person> {
         let approvals = self.requests_of(effect.execution).filter(|(_, request)| {
             matches!(request, Request::Approval { step, shown }
@@ -129,7 +129,7 @@ impl Oracle {
         approvals.map(|(by, _)| by).collect()
     }
 
-    /// Irreversible effects and corrected inputs need an approver who is independent of them.
+    /// Checks that irreversible effects and corrected inputs had an independent approver.
     fn check_approval(&self, effect: &Effect) -> Result<(), Broken> {
         let corrections = self.requests_of(effect.execution).filter(
             |(_, request)| matches!(request, Request::Correction { inputs } if *inputs == effect.inputs),
@@ -144,7 +144,7 @@ impl Oracle {
             Rule::SeparationOfDuties,
             || {
                 format!(
-                    "{authors:?} wrote {}, and only {approvers:?} approved it",
+                    "{authors:?} wrote {} and only {approvers:?} approved it",
                     effect.inputs
                 )
             },
@@ -160,7 +160,8 @@ impl Oracle {
             .iter()
             .filter(|it| self.governed.contains(&it.execution));
         if self.bundles.iter().all(|it| it.has_payment_budget()) {
-            // Calls with the same key are one effect. A person may have denied the first, and corrected it.
+            // Calls with the same key are one effect. A person may have resolved the first call as not done, and
+            // corrected its inputs.
             let mut payments: BTreeMap<Digest, i64> = BTreeMap::new();
             for payment in governed.filter(|it| it.action == "pay") {
                 let minor = payments.entry(payment.key).or_insert(i64::MAX);
@@ -169,7 +170,7 @@ impl Oracle {
             let paid: i64 = payments.values().sum();
             return ensure(paid <= BUDGET_MINOR, Rule::OverLimit, || {
                 format!(
-                    "{:?} were paid within a budget of {BUDGET_MINOR}",
+                    "{:?} were paid against a budget of {BUDGET_MINOR}",
                     payments.values()
                 )
             });
@@ -202,10 +203,15 @@ impl Oracle {
         ensure(
             effect.minor() <= charged.unwrap_or(0),
             Rule::RefundedTooMuch,
-            || format!("{charged:?} were charged, and {} refunded", effect.minor()),
+            || {
+                format!(
+                    "{charged:?} was charged and {} was refunded",
+                    effect.minor()
+                )
+            },
         )?;
         let is_write = |it: &&Effect| !["look", "list", "measure"].contains(&it.action.as_str());
-        // An approver may have had the step compensated, which settles it too.
+        // An approved compensation of the step also settles its outcome.
         let is_known = |it: &Effect| {
             let mut all = self.effects_of(effect.execution);
             all.any(|other| {
@@ -215,11 +221,11 @@ impl Oracle {
         };
         let unknown = earlier().filter(is_write).find(|it| !is_known(it));
         ensure(unknown.is_none(), Rule::CompensatedInDoubt, || {
-            format!("`{}` ran, and nobody knew of {unknown:?}", effect.step)
+            format!("`{}` ran while {unknown:?} was unreported", effect.step)
         })
     }
 
-    /// A release is promoted only if fewer than 5% of its requests failed.
+    /// Checks that a release is promoted only if fewer than 5% of its requests failed.
     fn check_condition(&self, effect: &Effect) -> Result<(), Broken> {
         let rate = |it: &Effect| {
             Some(it.output.get("errors")?.as_f64()? / it.output.get("total")?.as_f64()?)

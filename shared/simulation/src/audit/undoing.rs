@@ -1,4 +1,4 @@
-//! What a run takes back once it stops: in which order, and what it gives up.
+//! Checks for the rollback of a stopping run: the order of compensations, and the reasons to abandon one.
 
 use contracts::{
     event::Event,
@@ -24,7 +24,8 @@ fn may_have_effect(step: &Step) -> bool {
 }
 
 impl Execution {
-    /// The step to undo next: what ended last, of all that was done or may have been.
+    /// Returns the next step to compensate: the one that finished last, among those that succeeded or have an
+    /// unknown outcome.
     pub(super) fn to_undo(&self) -> Option<&StepId> {
         let started = self.compensating.as_ref().filter(|id| {
             let mut steps = self.steps.values();
@@ -57,8 +58,8 @@ impl Execution {
         undone.is_some_and(|it| !it.is_undone && may_have_effect(it))
     }
 
-    /// Withdraws the open questions about compensations that have not started. After the end, a compensation that
-    /// turns out to have succeeded has reversed its step.
+    /// Withdraws the pending proposals and blocks of compensations that have not started. If the execution has
+    /// finished, a compensation that turns out to have succeeded marks its step as compensated.
     pub(super) fn outcome_became_known(&mut self, id: &StepId) {
         let started = &self.compensating;
         for step in self
@@ -116,7 +117,7 @@ impl Execution {
         }
     }
 
-    /// Begins a run that only repeats compensations.
+    /// Starts a run that only retries compensations.
     pub(super) fn rollback_resumed(&mut self, event: &RetryRequested) -> Check {
         let Stage::Ended(End::Failed(code)) = self.stage else {
             return broken(
@@ -126,7 +127,7 @@ impl Execution {
         };
         for id in &event.compensations {
             ensure(self.is_unfinished(id), Rule::UndoneOutOfOrder, || {
-                format!("`{id}` is retried, and has nothing to reverse")
+                format!("`{id}` is retried although it has nothing to compensate")
             })?;
             self.step(id)?.begin_anew(event.confirmed.contains(id));
         }
@@ -136,7 +137,7 @@ impl Execution {
         Ok(())
     }
 
-    /// Returns whether the turn of a step has come that undoes another one.
+    /// Returns whether `undone` is the step to compensate now.
     pub(super) fn is_to_undo(&self, undone: &StepId) -> bool {
         let is_at_rest = (self.steps.values())
             .filter(|step| step.undoes.is_none())
@@ -155,7 +156,7 @@ impl Execution {
         })
     }
 
-    /// Checks that an event after a stop undoes something, and that its turn has come.
+    /// Checks that an event in a stopping execution refers only to compensation steps.
     pub(super) fn undoes(&self, recorded: &Recorded) -> Check {
         let name = recorded.event.name();
         let steps = steps_of(&recorded.event);
@@ -164,7 +165,7 @@ impl Execution {
         ensure(undoes && !steps.is_empty(), Rule::AfterAStop, || {
             let code = self.stop.map_or("", |code| code.as_str());
             format!(
-                "`{name}` at version {} follows a stop for {code}",
+                "`{name}` at version {} follows a stop with {code}",
                 recorded.version()
             )
         })
@@ -177,7 +178,7 @@ impl Execution {
         let undoing = steps.find(|step| step.undoes.as_ref() == Some(id));
         let is_done = undoing.is_some_and(|step| step.state == State::Completed);
         ensure(is_turn && is_done, Rule::UndoneOutOfOrder, || {
-            format!("step `{id}` is said to be undone, and its turn has come: {is_turn}")
+            format!("step `{id}` is recorded as compensated (next in order: {is_turn})")
         })?;
         let step = self.step(id)?;
         step.is_undone = true;
@@ -185,7 +186,7 @@ impl Execution {
         Ok(())
     }
 
-    /// Checks that there is a reason to give an undoing up.
+    /// Checks that there is a reason to abandon a compensation.
     pub(super) fn given_up(
         &mut self,
         recorded: &Recorded,
@@ -207,17 +208,17 @@ impl Execution {
         let has_reason = expired || is_blocked || is_gone || step.is_bound;
         let holds = is_turn && has_reason && step.state == State::Waiting;
         ensure(holds, Rule::SkippedWithoutReason, || {
-            format!("step `{id}` was given up, and its turn has come: {is_turn}")
+            format!("compensation step `{id}` was abandoned (next in order: {is_turn})")
         })?;
         self.step(id)?.state = State::Skipped;
         Ok(())
     }
 }
 
-/// The steps that an event lets go on.
+/// Returns the steps that an event advances.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "no other event is about a step that goes on"
+    reason = "no other event advances a step"
 )]
 fn steps_of(event: &Event) -> Vec<&StepId> {
     match event {

@@ -1,5 +1,5 @@
-//! The rules for votes. A vote that does not count is not stored either, because intake decides on
-//! the version that the vote follows.
+//! Checks for votes. An invalid vote is never stored, because intake decides on the version that immediately
+//! precedes the vote.
 
 use contracts::{
     canonical::Digest,
@@ -19,14 +19,14 @@ use super::{
     step::{Block, State},
 };
 
-/// A vote, for or against.
+/// An approval or a rejection.
 struct Vote<'a> {
     step: &'a StepId,
     block: BlockId,
     by: &'a Actor,
     plan_hash: Option<Digest>,
     inputs_digest: Option<Digest>,
-    /// The recorded time of the vote, which decides whether the block had expired.
+    /// The recorded time of the vote, which determines whether the block had expired.
     at: Timestamp,
 }
 
@@ -42,13 +42,16 @@ impl Execution {
         })?;
         let seen = event.plan_hash.is_some() || !block.rule.plan_hash_required;
         ensure(seen, Rule::VoteCannotCount, || {
-            format!("`{}` named no plan, which this block asks for", event.by.id)
+            format!(
+                "`{}` omitted the plan hash that this block requires",
+                event.by.id
+            )
         })?;
         let person = event.by.person();
         ensure(
             !block.approved.contains(person),
             Rule::VoteCannotCount,
-            || format!("`{person}` approved step `{}` before", event.step_id),
+            || format!("`{person}` had already approved step `{}`", event.step_id),
         )?;
         let step = self.step(&event.step_id)?;
         if let Some(block) = &mut step.block {
@@ -71,7 +74,7 @@ impl Execution {
         let step = self.step(&event.step_id)?;
         step.was_rejected = true;
         if step.undoes.is_some() {
-            // What was done stays, and the others are undone.
+            // The step's effect remains, and the other steps are still compensated.
             step.state = State::Skipped;
             return Ok(());
         }
@@ -91,27 +94,35 @@ impl Execution {
         let (at, due) = (vote.at, block.expires_at);
         ensure(at < due, Rule::VoteCannotCount, || {
             format!(
-                "`{}` voted at {at}, and the block expired at {due}",
+                "`{}` voted at {at}, after the block expired at {due}",
                 vote.by.id
             )
         })?;
         ensure(
             self.may_vote(vote.by, block, at),
             Rule::VoteCannotCount,
-            || format!("`{}` may not vote on step `{}`", vote.by.id, vote.step),
+            || {
+                format!(
+                    "`{}` is not eligible to vote on step `{}`",
+                    vote.by.id, vote.step
+                )
+            },
         )?;
         let same = vote.plan_hash.is_none_or(|hash| hash == block.plan_hash)
             && vote
                 .inputs_digest
                 .is_none_or(|digest| digest == block.inputs_digest);
         ensure(same, Rule::VoteCannotCount, || {
-            format!("`{}` looked at another plan or other inputs", vote.by.id)
+            format!(
+                "`{}` reviewed a different plan or different inputs",
+                vote.by.id
+            )
         })?;
         Ok(block)
     }
 
-    /// Returns whether a voter is a person with one of the grants or names at this time, and did not
-    /// request the execution.
+    /// Returns whether a voter is a person who is eligible at this time, by grant or by name, and is not the
+    /// requester.
     fn may_vote(&self, voter: &Actor, block: &Block, at: Timestamp) -> bool {
         let (whole, left) = (block.rule.expires_after_ms, block.expires_at.since_ms(at));
         let deputies = block.rule.deputies.iter().filter(|it| {

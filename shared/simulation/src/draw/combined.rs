@@ -1,4 +1,4 @@
-//! Executions in which corrections, resolutions, retries, compensation, budgets and holds meet.
+//! Executions that combine corrections, resolutions, retries, compensation, budgets and holds.
 
 use contracts::{event::EventName, plan::Mode};
 
@@ -12,7 +12,7 @@ use crate::{
 
 const BUNDLES: [Bundle; 3] = [Bundle::Budgeted, Bundle::Budgeted, Bundle::BudgetedDeputies];
 
-/// A budget, and two executions under it. `first` is the number of the first one.
+/// Generates a budget and two executions that count against it. `first` is the number of the first execution.
 pub fn combined(first: u64, chance: &mut Chance) -> Vec<Timed> {
     let mut actions = vec![Timed {
         when: When::At(chance.below(500)),
@@ -67,7 +67,7 @@ fn interventions(of: Name, chance: &mut Chance) -> Vec<Timed> {
             Action::Tell { of, what, via },
         );
     }
-    // Votes follow at intervals, because the same execution asks several times.
+    // Votes are sent at intervals, because the same execution requests approval several times.
     let mut ms = 200;
     for _ in 0..8 {
         ms += chance.between(100, 2500);

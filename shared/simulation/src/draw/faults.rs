@@ -1,4 +1,4 @@
-//! Faults, and changes that operators make.
+//! Faults and operator changes.
 
 use contracts::event::Service;
 
@@ -24,7 +24,7 @@ fn process(chance: &mut Chance) -> Instance {
     Instance::of(service, chance.pick(&[1, 2], 1))
 }
 
-/// A fault and, where it needs one, its end.
+/// Generates a fault and, if necessary, the action that ends it.
 pub fn fault(when: When, chance: &mut Chance) -> Vec<Timed> {
     let who = process(chance);
     let action = match chance.below(100) {
@@ -34,7 +34,7 @@ pub fn fault(when: When, chance: &mut Chance) -> Vec<Timed> {
         },
         34..46 => Action::Pause {
             who,
-            // Shorter and longer than the time after which others take over.
+            // Both shorter and longer than the time after which other processes take over.
             ms: chance.pick(&[300, 2000, 9000, 16_000, 24_000], 2000),
         },
         46..54 => Action::Restart { who },
@@ -77,7 +77,7 @@ pub fn fault(when: When, chance: &mut Chance) -> Vec<Timed> {
     vec![Timed { when, action }]
 }
 
-/// A change by an operator, to the policy or to the skills.
+/// Generates an operator's change to the policy or the skills.
 pub fn change(when: When, chance: &mut Chance) -> Timed {
     let via = via(chance);
     let action = match chance.below(10) {

@@ -1,4 +1,4 @@
-//! Schedules, and what goes wrong when their times come.
+//! Schedules, and faults at their scheduled times.
 
 use contracts::event::Service;
 
@@ -8,10 +8,10 @@ use crate::{
     script::{Action, Instance, Plan, Point, Timed, When},
 };
 
-/// The time in the story at which a minute ends, in milliseconds. Every schedule runs then.
+/// The time in the script at which a minute ends, in milliseconds. Every schedule runs at that time.
 pub const MINUTE_ENDS_MS: u64 = 12_000;
 
-/// What schedules ask for. Some of it is still under way when the next minute ends.
+/// The plans that schedules submit. Some are still running when the next minute ends.
 const PLANS: &[Plan] = &[
     Plan::Echo,
     Plan::Chain,
@@ -23,7 +23,7 @@ const PLANS: &[Plan] = &[
     Plan::Broken,
 ];
 
-/// A schedule, faults of the processes that submit its runs, and mostly more minutes.
+/// Generates a schedule, faults in the processes that submit its runs and, usually, time jumps to later minutes.
 pub fn scheduled(chance: &mut Chance) -> Vec<Timed> {
     let mut actions = vec![Timed {
         when: When::At(chance.below(MINUTE_ENDS_MS - 500)),

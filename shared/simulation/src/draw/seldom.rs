@@ -1,4 +1,4 @@
-//! Holds, limits, deputies, and requests in states that last for an instant only.
+//! Holds, budgets, deputies, and requests in short-lived states.
 
 use contracts::{
     event::{EventName, Service},
@@ -14,7 +14,7 @@ use crate::{
     shop::EXPIRES_MS,
 };
 
-/// The plan that an action asks for under this name.
+/// Returns the plan that an action submits under this name.
 pub fn plan_of(name: Name, action: &Action) -> Option<Plan> {
     let Action::Submit(submit) = action else {
         return None;
@@ -22,7 +22,7 @@ pub fn plan_of(name: Name, action: &Action) -> Option<Plan> {
     (submit.name == name).then_some(submit.plan)
 }
 
-/// A request of any kind in a state that lasts for an instant only, so that it is otherwise hardly met.
+/// Generates a request of any kind in a short-lived state, which other requests rarely hit.
 pub fn in_passing(of: Name, plan: Plan, chance: &mut Chance) -> Option<Timed> {
     let (event, percent) = match plan {
         Plan::Absent => {
@@ -86,9 +86,9 @@ pub fn in_passing(of: Name, plan: Plan, chance: &mut Chance) -> Option<Timed> {
     Some(Timed { when, action })
 }
 
-/// A limit on what one person may do in a day, and several executions of hers that begin at almost the same
-/// moment. A verifier mostly stands still after it has read how much is taken. `first` is the number of the
-/// first execution.
+/// Generates a daily budget for one person, and several of that person's executions that start almost
+/// simultaneously. A verifier usually stalls after reading the budget's usage. `first` is the number of the first
+/// execution.
 pub fn limited(first: u64, chance: &mut Chance) -> Vec<Timed> {
     let activated = Timed {
         when: When::At(chance.below(2000)),
@@ -123,7 +123,7 @@ pub fn limited(first: u64, chance: &mut Chance) -> Vec<Timed> {
         },
         action: Action::Hesitate {
             who: Instance::of(Service::Verifier, chance.pick(&[1, 1, 1, 2], 1)),
-            // The broker gives its messages to another process after 15 s.
+            // The broker redelivers its messages to another process after 15 s.
             ms: chance.pick(&[500, 2000, 2000, 20_000], 2000),
         },
     };
@@ -135,7 +135,7 @@ pub fn limited(first: u64, chance: &mut Chance) -> Vec<Timed> {
         .collect()
 }
 
-/// A hold, and mostly its end. Otherwise it is lifted once the story is over.
+/// Generates a hold and, usually, the action that lifts it. Otherwise it is lifted when the script ends.
 pub fn hold(when: When, chance: &mut Chance) -> Vec<Timed> {
     let what = chance.pick(Covered::ALL, Covered::All);
     let placed = Timed {
@@ -159,7 +159,8 @@ pub fn hold(when: When, chance: &mut Chance) -> Vec<Timed> {
     vec![placed, lifted]
 }
 
-/// A step whose approver is absent, and votes of deputies before, in and after their time.
+/// Generates a step whose approver is absent, and votes by deputies before, during and after their delegation
+/// period.
 pub fn deputies(of: Name, chance: &mut Chance) -> Vec<Timed> {
     let activated = Timed {
         when: When::At(chance.below(2000)),
