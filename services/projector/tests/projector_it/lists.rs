@@ -14,7 +14,7 @@ use super::{
     world::{Caller, READER, World},
 };
 
-/// Creates an execution for each kind of end and of waiting.
+/// Creates one execution for each way of finishing or waiting.
 async fn several(world: &World) -> Vec<(String, Status)> {
     let story = &world.story;
     story.activate(&default_bundle()).await;
@@ -116,7 +116,7 @@ async fn every_row_is_the_fold_of_its_events() {
 }
 
 #[tokio::test]
-async fn an_execution_that_waits_for_a_vote_says_what_a_voter_has_to_know() {
+async fn blocked_execution_includes_the_details_an_approver_needs() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
@@ -143,7 +143,7 @@ async fn an_execution_that_waits_for_a_vote_says_what_a_voter_has_to_know() {
 }
 
 #[tokio::test]
-async fn a_list_is_filtered_cut_and_newest_first() {
+async fn list_is_filtered_paginated_and_sorted_newest_first() {
     let world = World::new();
     let all = several(&world).await;
     let projector = world.projector().await;
@@ -198,7 +198,7 @@ async fn a_list_is_filtered_cut_and_newest_first() {
 }
 
 #[tokio::test]
-async fn a_list_waits_for_what_its_caller_has_seen() {
+async fn list_waits_for_the_requested_position() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let projector = world.projector().await;
@@ -219,7 +219,7 @@ async fn a_list_waits_for_what_its_caller_has_seen() {
 }
 
 #[tokio::test]
-async fn a_second_read_model_of_the_same_log_is_the_same() {
+async fn two_read_models_of_the_same_log_are_identical() {
     let world = World::new();
     several(&world).await;
     let mut lists = Vec::new();
@@ -240,10 +240,10 @@ async fn a_second_read_model_of_the_same_log_is_the_same() {
     assert_eq!(lists[0], lists[1]);
 }
 
-/// The log may have been restored from a backup, or the position made up. No older answer may be passed off
+/// The log may have been restored from a backup, or the position may be invented. Stale data must never be returned
 /// as current.
 #[tokio::test]
-async fn what_the_log_has_not_reached_is_not_answered_for() {
+async fn position_beyond_the_end_of_the_log_is_rejected() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Autonomous, &echo()).await;
@@ -262,7 +262,7 @@ async fn what_the_log_has_not_reached_is_not_answered_for() {
             assert!(world.story.end().await.covers(&reached));
         }
     }
-    // An answer that has waited for a position reflects what others have written until then.
+    // A response that waited for a position reflects everything written up to it.
     world.story.submitted(Mode::Autonomous, &echo()).await;
     let end = world.story.end().await;
     for path in &paths {

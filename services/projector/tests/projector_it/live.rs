@@ -1,4 +1,4 @@
-//! The feed of a workspace.
+//! The workspace event feed.
 
 use std::time::Duration;
 
@@ -64,7 +64,7 @@ async fn some_history(world: &World) {
 }
 
 #[tokio::test]
-async fn from_the_beginning_it_tells_everything_of_the_workspace_once() {
+async fn feed_from_the_beginning_sends_every_workspace_event_once() {
     let world = World::new();
     some_history(&world).await;
     let log = in_the_log(&world).await;
@@ -87,7 +87,7 @@ async fn from_the_beginning_it_tells_everything_of_the_workspace_once() {
     let more = in_the_log(&world).await.len() - log.len();
     events.extend(feed.some(more).await);
     assert_eq!(told(&events), in_the_log(&world).await);
-    // A reader who resumes after any event gets the rest, with the header and with the parameter.
+    // A reader that resumes after any event gets the rest, using either the header or the query parameter.
     for index in [0, 1, 63, 64, 65, events.len() - 2] {
         let rest = &events[index + 1..];
         let mut resumed = caller.open("/v1/events", Some(&events[index].0)).await;
@@ -100,7 +100,7 @@ async fn from_the_beginning_it_tells_everything_of_the_workspace_once() {
 }
 
 #[tokio::test]
-async fn it_can_begin_some_events_before_a_position() {
+async fn feed_can_start_a_number_of_events_before_a_position() {
     let world = World::new();
     some_history(&world).await;
     let projector = world.projector().await;
@@ -129,7 +129,7 @@ async fn it_can_begin_some_events_before_a_position() {
 }
 
 #[tokio::test]
-async fn without_a_position_it_tells_what_comes_from_then_on() {
+async fn feed_without_a_position_sends_only_new_events() {
     let world = World::new();
     some_history(&world).await;
     let projector = world.projector().await;
@@ -154,7 +154,7 @@ async fn without_a_position_it_tells_what_comes_from_then_on() {
 }
 
 #[tokio::test]
-async fn what_does_not_fit_the_filters_is_left_out() {
+async fn feed_omits_events_that_do_not_match_the_filters() {
     let world = World::new();
     some_history(&world).await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
@@ -207,7 +207,7 @@ async fn what_does_not_fit_the_filters_is_left_out() {
 }
 
 #[tokio::test]
-async fn it_shows_no_more_than_its_reader_may_see() {
+async fn feed_shows_only_what_its_reader_is_allowed_to_see() {
     let world = World::new();
     some_history(&world).await;
     let projector = world.projector().await;
@@ -246,7 +246,7 @@ async fn it_shows_no_more_than_its_reader_may_see() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_is_refused_with_all_findings() {
+async fn invalid_feed_request_is_rejected_with_all_findings() {
     let world = World::new();
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
     let projector = world.projector().await;
@@ -293,7 +293,7 @@ async fn what_is_wrong_is_refused_with_all_findings() {
 }
 
 #[tokio::test]
-async fn a_reader_that_is_too_slow_is_let_go_and_goes_on_where_it_was() {
+async fn slow_reader_is_disconnected_and_resumes_where_it_stopped() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut long = world.story.long(1).await;
@@ -313,11 +313,11 @@ async fn a_reader_that_is_too_slow_is_let_go_and_goes_on_where_it_was() {
     let reading = stream.read_to_end(&mut said);
     tokio::time::timeout(Duration::from_secs(20), reading)
         .await
-        .expect("the feed ends")
+        .expect("the feed should end")
         .unwrap();
     let said = String::from_utf8(said).unwrap();
     assert!(
-        said.contains(": too slow: go on with `Last-Event-ID`"),
+        said.contains(": too slow: reconnect with `Last-Event-ID`"),
         "{}",
         said.len()
     );
@@ -340,9 +340,9 @@ async fn a_reader_that_is_too_slow_is_let_go_and_goes_on_where_it_was() {
     projector.stop().await;
 }
 
-/// The projector serves every path that the published description assigns to it, including feeds and health.
+/// The projector serves every path that the OpenAPI document assigns to it, including feeds and health checks.
 #[tokio::test]
-async fn what_is_described_is_served() {
+async fn every_documented_path_is_served() {
     let world = World::new();
     let bundle = world.story.activate(&default_bundle()).await;
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;

@@ -1,4 +1,4 @@
-//! `action.list`: the actions that may be requested, and whether workers would do them.
+//! `action.list`: the available actions, and whether a worker is connected for each.
 
 use journal::{Journal as _, permissions::LISTENERS_QUESTION, request::Reply};
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ fn uses(list: &Value) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn what_is_installed_and_enabled_may_be_asked_for() {
+async fn actions_of_installed_and_enabled_skills_are_listed() {
     let world = World::new();
     world.story.activate(&trusting()).await;
     for version in ["1.9.0", "1.10.0", "2.0.0"] {
@@ -37,7 +37,7 @@ async fn what_is_installed_and_enabled_may_be_asked_for() {
     assert_eq!(look["version"], "1.10.0");
     assert_eq!(look["effect"], "read");
     assert_eq!(look["input"], json!({ "type": "object" }));
-    // There is no broker in this test that could report the workers.
+    // This test has no broker to report connected workers.
     assert!(look.get("isServed").is_none(), "{look:#}");
     assert_eq!(list["items"][1]["isServed"], true);
 
@@ -67,7 +67,7 @@ async fn what_is_installed_and_enabled_may_be_asked_for() {
 }
 
 #[tokio::test]
-async fn the_broker_says_whether_somebody_serves_it() {
+async fn worker_availability_is_queried_from_the_broker() {
     let world = World::new();
     world.story.activate(&trusting()).await;
     world.story.install(&install(manifest("1.0.0"))).await;

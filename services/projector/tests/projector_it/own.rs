@@ -13,7 +13,7 @@ use super::{
     world::{AUDITOR, Caller, READER, World},
 };
 
-/// Runs an execution to its end, as requested by `actor`.
+/// Runs an execution requested by `actor` to completion.
 async fn done(world: &World, actor: Actor) -> String {
     let submission = Submission {
         actor,
@@ -30,13 +30,13 @@ fn under_the_name_of(name: &str, via: &str) -> Actor {
 }
 
 #[tokio::test]
-async fn who_asked_reads_payloads_of_that_and_of_nothing_else() {
+async fn requester_can_read_payloads_of_only_their_own_executions() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let own = [
         done(&world, actor(READER, &["intent.submit"])).await,
-        // The desk requested the first one in the reader's name, and the reader requested the second one in
-        // Maria's.
+        // The desk submitted the first on behalf of the reader, and the reader submitted the second on behalf of
+        // Maria.
         done(&world, under_the_name_of(READER, "desk")).await,
         done(&world, under_the_name_of("maria", READER)).await,
     ];
@@ -71,7 +71,7 @@ async fn who_asked_reads_payloads_of_that_and_of_nothing_else() {
         assert!(!told(&reader, id).await.iter().any(is_whole), "{id}");
     }
 
-    // The same holds for a feed that begins in the middle, and for the feed of the whole workspace.
+    // The same applies to a feed that starts partway through, and to the workspace feed.
     let mut whole = reader.watch(&own[0], None).await;
     let (third, _) = whole.some(3).await.pop().unwrap();
     let mut rest = reader.watch(&own[0], Some(&third)).await;
@@ -92,7 +92,7 @@ async fn who_asked_reads_payloads_of_that_and_of_nothing_else() {
             }
         }
     }
-    // The same holds for live events.
+    // The same applies to live events.
     let now = done(&world, actor(READER, &["intent.submit"])).await;
     let event = loop {
         let (_, event) = all.next().await.unwrap();

@@ -1,4 +1,4 @@
-//! Lists in pages: no item is repeated or left out, whatever is added meanwhile.
+//! Pagination: no item is repeated or skipped, even when items are added between pages.
 
 use contracts::plan::Mode;
 use policy::shipped::default_bundle;
@@ -18,7 +18,7 @@ fn ids(list: &Value) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn pages_hold_everything_once_while_new_rows_come() {
+async fn pages_contain_every_row_once_while_rows_are_added() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut all = Vec::new();
@@ -38,7 +38,7 @@ async fn pages_hold_everything_once_while_new_rows_come() {
         let Some(next) = list["nextCursor"].as_str() else {
             break;
         };
-        // New executions are newer than all listed ones, and a listed one changes.
+        // Add an execution that is newer than all listed ones, and change a listed one.
         let (_, at) = world.story.received(Mode::Autonomous, &echo()).await;
         world.story.finish(all[9].parse().unwrap()).await;
         path = format!("/v1/executions?limit=3&cursor={next}&atLeast={at}");
@@ -50,7 +50,7 @@ async fn pages_hold_everything_once_while_new_rows_come() {
 }
 
 #[tokio::test]
-async fn a_page_that_ends_with_the_list_has_no_next() {
+async fn last_page_has_no_next_cursor() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     for _ in 0..4 {
@@ -74,7 +74,7 @@ async fn a_page_that_ends_with_the_list_has_no_next() {
 }
 
 #[tokio::test]
-async fn a_cursor_is_of_one_list_and_no_other() {
+async fn cursor_is_valid_only_for_the_list_that_issued_it() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     for _ in 0..3 {
@@ -91,7 +91,7 @@ async fn a_cursor_is_of_one_list_and_no_other() {
     let path = format!("/v1/executions?status=completed&limit=1&atLeast={end}");
     let list = caller.ok(&path).await;
     let cursor = list["nextCursor"].as_str().unwrap();
-    // The list is the same, with pages of another size.
+    // The cursor works for the same list with a different page size.
     let same = format!("/v1/executions?status=completed&limit=2&cursor={cursor}");
     assert_eq!(caller.ok(&same).await["items"].as_array().unwrap().len(), 2);
     let of_others = [
@@ -106,7 +106,7 @@ async fn a_cursor_is_of_one_list_and_no_other() {
         Caller::refused(answer, 400, "INVALID_INPUT");
         let finding = &answer.1["findings"][0];
         assert_eq!(finding["path"], "/cursor");
-        // The key in a cursor of another kind of list cannot even be parsed.
+        // The key in a cursor from a different kind of list cannot even be parsed.
         let code = if index == 2 {
             "INVALID_VALUE"
         } else {
@@ -127,7 +127,7 @@ async fn a_cursor_is_of_one_list_and_no_other() {
 }
 
 #[tokio::test]
-async fn skills_come_in_pages_too() {
+async fn skill_list_is_paginated() {
     let world = World::new();
     let projector = world.projector().await;
     let caller = projector.caller(READER);

@@ -10,7 +10,7 @@ use super::{
     world::{READER, World},
 };
 
-/// The members that tell of moves, in the order in which a step makes them.
+/// The fields with a step's transition times, in the order in which the transitions occur.
 const MOVES: [&str; 3] = ["blockedAt", "startedAt", "endedAt"];
 
 fn moves(step: &Value) -> Vec<&str> {
@@ -19,7 +19,7 @@ fn moves(step: &Value) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn a_step_tells_when_it_moved_and_who_voted() {
+async fn step_reports_its_transition_times_and_votes() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &chained()).await;
@@ -51,7 +51,7 @@ async fn a_step_tells_when_it_moved_and_who_voted() {
 }
 
 #[tokio::test]
-async fn a_step_that_was_rejected_ends_with_its_run() {
+async fn rejected_step_ends_with_its_run() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
@@ -81,7 +81,7 @@ async fn a_step_that_was_rejected_ends_with_its_run() {
 }
 
 #[tokio::test]
-async fn what_will_not_run_says_so() {
+async fn steps_that_will_not_run_are_reported_as_skipped() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let cancelled = world.story.submitted(Mode::Assist, &echo()).await;

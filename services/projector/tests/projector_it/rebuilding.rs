@@ -1,4 +1,4 @@
-//! Databases of earlier versions are built anew, and never give wrong answers.
+//! Databases from earlier versions are rebuilt, and never serve incorrect data.
 
 use std::path::Path;
 
@@ -19,10 +19,9 @@ async fn connect(path: &Path) -> SqliteConnection {
     SqliteConnection::connect(&url).await.unwrap()
 }
 
-/// The database is as the first version made it, and was read to the end. It has a row that follows from no
-/// event.
+/// The database has the first version's schema and is fully caught up. It contains a row that no event produced.
 #[tokio::test]
-async fn a_database_of_the_first_version_is_read_again_from_the_log() {
+async fn database_from_the_first_version_is_rebuilt_from_the_log() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
@@ -72,7 +71,7 @@ async fn holds_the_log(world: &World, id: &str) {
 }
 
 #[tokio::test]
-async fn rows_of_another_projection_are_built_anew() {
+async fn rows_from_another_projection_version_are_rebuilt() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world

@@ -1,4 +1,4 @@
-//! Sessions of browsers: signing in, asking with the cookie, and signing out.
+//! Browser sessions: signing in, sending requests with the cookie, and signing out.
 
 use std::net::SocketAddr;
 
@@ -24,7 +24,7 @@ impl Browser {
         }
     }
 
-    /// A request as any page can cause it. The browser adds the cookie.
+    /// Builds a request that any page could trigger. The browser adds the cookie.
     fn request(&self, method: Method, path: &str) -> RequestBuilder {
         let request = self
             .client
@@ -39,7 +39,7 @@ impl Browser {
         self.request(Method::GET, path).send().await.unwrap()
     }
 
-    /// A request of the console that changes something.
+    /// Builds a state-changing request from the console.
     fn change(&self, method: Method, path: &str) -> RequestBuilder {
         let request = self
             .request(method, path)
@@ -69,7 +69,7 @@ async fn code(answer: Response) -> (u16, String) {
 }
 
 #[tokio::test]
-async fn a_browser_signs_in_asks_and_signs_out() {
+async fn browser_signs_in_queries_and_signs_out() {
     let world = World::new();
     let projector = world.projector().await;
     let mut browser = Browser::new(projector.address);
@@ -99,7 +99,7 @@ async fn a_browser_signs_in_asks_and_signs_out() {
 }
 
 #[tokio::test]
-async fn no_other_site_uses_a_session() {
+async fn cross_site_requests_cannot_use_a_session() {
     let world = World::new();
     let projector = world.projector().await;
     let mut browser = Browser::new(projector.address);
@@ -127,7 +127,7 @@ async fn no_other_site_uses_a_session() {
 }
 
 #[tokio::test]
-async fn only_a_good_token_signs_in() {
+async fn sign_in_requires_a_valid_token() {
     let world = World::new();
     let projector = world.projector().await;
     let mut browser = Browser::new(projector.address);

@@ -1,4 +1,4 @@
-//! Signing in at an identity provider, with a browser that the tests play and a provider on this machine.
+//! Sign-in through an identity provider, with a simulated browser and a local mock provider.
 
 use std::{
     collections::BTreeMap,
@@ -26,13 +26,13 @@ use super::world::{Projector, World};
 const CLIENT: &str = "console";
 const SECRET: &str = "a secret: with / and +";
 
-/// The questions that people were sent to the provider with, by the code that each was answered with.
+/// The parameters of each authorization request, keyed by the code issued for it.
 type Codes = Arc<Mutex<BTreeMap<String, BTreeMap<String, String>>>>;
 
 struct Provider {
     address: SocketAddr,
     codes: Codes,
-    /// Claims of the next person to sign in, beyond the usual ones.
+    /// Claims that are added to the defaults for the next user to sign in.
     person: Arc<Mutex<Value>>,
 }
 
@@ -76,7 +76,7 @@ impl Provider {
         }
     }
 
-    /// The person signs in. Returns the path at which the browser comes back.
+    /// Signs the user in, and returns the callback path that the browser is redirected to.
     fn sign_in(&self, question: &str) -> String {
         let url = Url::parse(question).unwrap();
         assert_eq!(url.host_str(), Some("127.0.0.1"));
@@ -133,7 +133,7 @@ async fn exchange(
     let usual = json!({ "iss": issuer, "sub": "maria", "iat": at(-1), "exp": at(300) });
     let id = json!({ "aud": CLIENT, "nonce": asked["nonce"] });
     let id = merged(merged(usual.clone(), &id), &person);
-    // Some people are in many groups.
+    // Some users belong to many groups.
     let groups: Vec<_> = (0..200)
         .map(|group| format!("/group/{group:032}"))
         .collect();
@@ -143,7 +143,7 @@ async fn exchange(
     Json(json!({ "id_token": key.token(&id), "access_token": key.token(&access) })).into_response()
 }
 
-/// A browser that follows no redirect by itself.
+/// A browser that does not follow redirects automatically.
 struct Browser {
     client: Client,
     cookies: BTreeMap<String, String>,
@@ -151,7 +151,7 @@ struct Browser {
 
 impl Browser {
     fn new() -> Self {
-        // This sets up encryption for all clients.
+        // This installs the TLS provider for all clients.
         drop(super::world::client());
         let client = Client::builder().redirect(Policy::none()).no_proxy();
         Self {
@@ -183,7 +183,7 @@ impl Browser {
         answer
     }
 
-    /// The address that the browser is sent to.
+    /// Returns the URL that the browser is redirected to.
     async fn sent_to(&mut self, projector: &Projector, path: &str) -> String {
         let answer = self.get(projector, path).await;
         assert_eq!(answer.status(), 303, "{path}");
@@ -196,7 +196,7 @@ impl Browser {
     }
 }
 
-/// A world whose file names the provider.
+/// Creates a world whose identity providers file lists `provider`.
 fn world(provider: &Provider) -> World {
     let world = World::new();
     let path = |name: &str| world.directory.path().join(name);
@@ -214,7 +214,7 @@ fn world(provider: &Provider) -> World {
 }
 
 #[tokio::test]
-async fn a_person_signs_in_at_the_provider_and_lands_on_the_page_that_was_wanted() {
+async fn user_signs_in_at_the_provider_and_returns_to_the_requested_page() {
     let provider = Provider::start().await;
     let world = world(&provider);
     let projector = world.projector().await;
@@ -240,24 +240,24 @@ async fn a_person_signs_in_at_the_provider_and_lands_on_the_page_that_was_wanted
     assert_eq!(
         browser.cookies.len(),
         1,
-        "the cookie of the sign-in is gone"
+        "the temporary sign-in cookie is removed"
     );
     projector.stop().await;
 
-    // Another process with the same key knows the session too.
+    // Another process with the same key also accepts the session.
     let other = world
         .projector_at(&world.directory.path().join("other.db"))
         .await
         .unwrap();
     assert_eq!(browser.me(&other).await.0, 200);
-    // A sealed session is for a browser and no token.
+    // A sealed session works only as a cookie, not as a bearer token.
     let session = browser.cookies.values().next().unwrap();
     let as_token = browser
         .client
         .get(format!("http://{}/v1/me", other.address));
     let as_token = as_token.bearer_auth(session).send().await.unwrap();
     assert_eq!(as_token.status(), 401);
-    // What the file revokes is over at once.
+    // A revocation in the file ends the session immediately.
     let file = world.directory.path().join("providers.json");
     let mut providers: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
     providers["providers"][0]["revoked"] = json!({ "subjects": ["maria"] });
@@ -269,7 +269,7 @@ async fn a_person_signs_in_at_the_provider_and_lands_on_the_page_that_was_wanted
 }
 
 #[tokio::test]
-async fn nobody_is_signed_in_by_an_answer_that_is_not_theirs() {
+async fn mismatched_or_replayed_callback_does_not_sign_in() {
     let provider = Provider::start().await;
     let world = world(&provider);
     let projector = world.projector().await;
@@ -300,7 +300,7 @@ async fn nobody_is_signed_in_by_an_answer_that_is_not_theirs() {
     assert_eq!(
         browser.sent_to(&projector, &back).await,
         stale,
-        "the same answer again"
+        "replayed callback"
     );
 
     for (claims, wanted) in [
@@ -385,7 +385,7 @@ async fn the_sign_in_page_learns_the_providers_error_and_a_group_overage() {
 }
 
 #[tokio::test]
-async fn a_sign_in_never_ends_at_another_site() {
+async fn sign_in_never_redirects_to_another_site() {
     let provider = Provider::start().await;
     let world = world(&provider);
     let projector = world.projector().await;
@@ -415,7 +415,7 @@ async fn a_sign_in_never_ends_at_another_site() {
 }
 
 #[tokio::test]
-async fn a_token_of_any_length_signs_in() {
+async fn very_long_token_signs_in_with_a_small_cookie() {
     let provider = Provider::start().await;
     let world = world(&provider);
     let projector = world.projector().await;

@@ -13,8 +13,7 @@ use super::{
     world::{Caller, READER, World},
 };
 
-/// A rule about the text of the message. That text is unknown at first if a step repeats the output of
-/// another.
+/// A rule about the message text, which is initially unknown if a step repeats another step's output.
 const HELLO_NEEDS_TWO: &str = r#"
 @id("two-look-at-greetings")
 @reason("greetings are delicate")
@@ -36,7 +35,7 @@ async fn simulated(caller: &Caller, input: &Value) -> Value {
 }
 
 #[tokio::test]
-async fn what_is_on_record_is_judged_again_by_a_bundle_that_decides_nothing() {
+async fn simulation_reevaluates_recorded_verdicts_without_changing_anything() {
     let world = World::new();
     let active = world.story.activate(&default_bundle()).await;
     let mut ids = Vec::new();
@@ -54,7 +53,7 @@ async fn what_is_on_record_is_judged_again_by_a_bundle_that_decides_nothing() {
     assert_eq!(same["notJudged"], json!([]));
     assert_eq!(same["hash"], active.to_string());
 
-    // The pages have one execution each, the newest first.
+    // Each page has one execution, newest first.
     let stricter = only("greetings.cedar", HELLO_NEEDS_TWO);
     let mut input = json!({ "bundle": stricter, "limit": 1 });
     let mut changed = Vec::new();
@@ -72,15 +71,15 @@ async fn what_is_on_record_is_judged_again_by_a_bundle_that_decides_nothing() {
     let chained = &changed[1];
     assert_eq!(chained["was"]["verdict"], "autonomous");
     assert_eq!(chained["now"]["verdict"], "assist");
-    // The second verdict was based on an input that the first one did not know.
+    // The second verdict was based on an input that was unknown to the first.
     let second = &chained["steps"]["repeat"];
     assert_eq!(second["was"]["dynamic"], false, "{second:#}");
     assert_eq!(second["now"]["dynamic"], false, "{second:#}");
     assert_eq!(second["now"]["approval"]["quorum"], 2);
     assert_eq!(second["now"]["reasons"], json!(["greetings are delicate"]));
 
-    // A change of the approval rule counts too. The verdict is the same, but fewer or other people can
-    // approve.
+    // A change to the approval rule also counts: the verdict is the same, but fewer or different approvers
+    // suffice.
     world.story.activate(&stricter).await;
     let greeted = world
         .story
@@ -96,7 +95,7 @@ async fn what_is_on_record_is_judged_again_by_a_bundle_that_decides_nothing() {
     assert_eq!(changed["was"], changed["now"], "{looser:#}");
     assert_eq!(
         looser["provisional"], 1,
-        "it did not run, so some inputs never were"
+        "the execution did not run, so some inputs were never known"
     );
     let others = HELLO_NEEDS_TWO.replace(
         "@quorum(\"2\")",
@@ -158,7 +157,7 @@ async fn more_time_for_a_deputy_is_looser_and_less_is_stricter() {
         ("grant:audit", "grant:sales", "looser"),
         ("50%", "25%", "looser"),
         ("50%", "75%", "stricter"),
-        // The leads may then vote after two hours instead of four.
+        // The leads can then vote after two hours instead of four.
         ("8h", "4h", "looser"),
         (r#"@escalate("grant:leads after 50%")"#, "", "stricter"),
     ] {
@@ -169,16 +168,16 @@ async fn more_time_for_a_deputy_is_looser_and_less_is_stricter() {
     projector.stop().await;
 }
 
-/// A limit depends on all that happened before, whichever page an execution is on.
+/// A budget depends on all earlier executions, regardless of which page they are on.
 #[tokio::test]
-async fn a_limit_is_tried_on_everything_that_counted() {
+async fn simulated_budget_includes_all_earlier_usage() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let mut ids = Vec::new();
     for _ in 0..5 {
         ids.push(world.story.submitted(Mode::Autonomous, &echo()).await);
     }
-    // What is only observed never runs, and does not count.
+    // An execution in observe mode never runs, so it does not count.
     ids.push(world.story.submitted(Mode::Observe, &echo()).await);
     let projector = world.projector().await;
     let caller = projector.caller(READER);
@@ -201,7 +200,7 @@ async fn a_limit_is_tried_on_everything_that_counted() {
         }
     }
     assert_eq!(judged, 6);
-    // Once a person has agreed to the fourth, it counts.
+    // The fourth counts too, once it is approved.
     let expected = [
         (ids[5], "6 steps"),
         (ids[4], "5 steps"),
@@ -226,13 +225,13 @@ async fn a_limit_is_tried_on_everything_that_counted() {
     projector.stop().await;
 }
 
-/// Verdicts that cannot be judged again are reported as such, and not as changes.
+/// Verdicts that cannot be reevaluated are reported as such, not as changes.
 #[tokio::test]
-async fn what_cannot_be_judged_again_is_told() {
+async fn verdicts_that_cannot_be_reevaluated_are_reported() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let (id, _) = world.story.received(Mode::Autonomous, &echo()).await;
-    assert!(world.story.goes_on(id).await, "it is planned");
+    assert!(world.story.goes_on(id).await, "the plan should be compiled");
     let older = |judged: &mut Vec<Event>| {
         for event in judged {
             if let Event::PlanVerified(verified) = event {
@@ -250,7 +249,7 @@ async fn what_cannot_be_judged_again_is_told() {
 }
 
 #[tokio::test]
-async fn bundles_are_listed_and_had_again_as_they_were_asked_for() {
+async fn bundles_are_listed_and_returned_as_submitted() {
     let world = World::new();
     let projector = world.projector().await;
     let caller = projector.caller(READER);
@@ -261,7 +260,7 @@ async fn bundles_are_listed_and_had_again_as_they_were_asked_for() {
     let refused = world.story.activate(&only("a.cedar", "permit (")).await;
     let other = only("greetings.cedar", HELLO_NEEDS_TWO);
     world.story.activate(&other).await;
-    // Activating an earlier bundle again makes another entry in the list.
+    // Reactivating an earlier bundle adds another entry to the list.
     world.story.activate(&default_bundle()).await;
     let active = world.story.activate(&other).await;
     let at_least = world.story.end().await;

@@ -72,7 +72,7 @@ pub fn install(manifest: SkillManifest) -> Install {
 }
 
 #[tokio::test]
-async fn skills_are_listed_as_they_stand() {
+async fn skills_are_listed_with_their_current_status() {
     let world = World::new();
     world.story.activate(&trusting()).await;
     for version in ["1.9.0", "1.10.0"] {
@@ -142,7 +142,7 @@ async fn skills_are_listed_as_they_stand() {
 }
 
 #[tokio::test]
-async fn a_manifest_is_checked_against_the_active_trust_and_nothing_is_recorded() {
+async fn verify_checks_a_manifest_against_the_active_trust_and_records_nothing() {
     let world = World::new();
     let projector = world.projector().await;
     let caller = projector.caller(READER);
@@ -191,6 +191,6 @@ async fn a_manifest_is_checked_against_the_active_trust_and_nothing_is_recorded(
     });
     let (_, taken) = caller.post("skill.verify", &input).await;
     let issues = taken["issues"].to_string();
-    assert!(issues.contains("held by the publisher `acme`"), "{taken:#}");
+    assert!(issues.contains("belongs to publisher `acme`"), "{taken:#}");
     projector.stop().await;
 }
