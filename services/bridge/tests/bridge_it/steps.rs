@@ -1,4 +1,4 @@
-//! Faulty tools as people see them: a whole control plane, with bridges as processes of their own.
+//! End-to-end tests of faulty tools, using a complete control plane and bridges in separate processes.
 
 use std::{fs, path::Path};
 
@@ -11,7 +11,7 @@ use crate::{
     world::{World, command},
 };
 
-/// Starts a bridge, and waits until it serves.
+/// Starts a bridge and waits until it is serving.
 async fn bridge(world: &World, kind: &str, file: &Path) -> Process {
     let context = world.path("context.json");
     let words = [
@@ -27,7 +27,7 @@ async fn bridge(world: &World, kind: &str, file: &Path) -> Process {
     bridge
 }
 
-/// Submits a plan of one step, and approves it.
+/// Submits a single-step plan and approves it.
 async fn approved(world: &World, action: &str) -> String {
     let draft =
         json!({ "steps": [{ "id": "only", "uses": format!("faulty/{action}"), "with": {} }] });
@@ -46,7 +46,7 @@ async fn until(world: &World, id: &str, event: &str) {
     watch.line(event).await;
 }
 
-/// Reports the end of a step, as the API would, with a token that permits nothing else.
+/// Reports the result of a step as the API would, using a token that has no other grants.
 async fn reported(world: &World, report: &Value) {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let context: Value = serde_json::from_str(&world.file("context.json")).unwrap();
@@ -74,7 +74,7 @@ async fn reported(world: &World, report: &Value) {
         let answer = answer.await.unwrap();
         match answer.status().as_u16() {
             200 => return,
-            // A new identity is let in within a second.
+            // A new identity is accepted within a second.
             401 => {}
             status => panic!("{status}: {}", answer.text().await.unwrap()),
         }
@@ -82,7 +82,7 @@ async fn reported(world: &World, report: &Value) {
 }
 
 #[tokio::test]
-async fn an_api_does_nothing_twice_unless_it_knows_the_key_or_a_person_says_so() {
+async fn an_api_call_is_repeated_only_with_an_idempotency_key_or_confirmation() {
     let world = World::up().await;
     let api = Api::new();
     let here = world.directory.path();
@@ -99,29 +99,29 @@ async fn an_api_does_nothing_twice_unless_it_knows_the_key_or_a_person_says_so()
         out,
         document,
     ]);
-    // The document of an API cannot say that its answer 202 is no end.
+    // An OpenAPI document cannot specify that a 202 response means the result is reported later.
     let file = here.join("faulty.bridge.json");
     let mut bridged: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     bridged["skills"][0]["tools"]["http"]["actions"]["later"]["reportsLater"] = json!(true);
     fs::write(&file, bridged.to_string()).unwrap();
     let _bridge = bridge(&world, "http", &file).await;
 
-    // Nobody knows whether it was done, so a person has it done again, and another one approves that.
+    // The outcome is unknown, so one user confirms the retry and another approves it.
     let broken = approved(&world, "breaks").await;
     assert_eq!(world.type_in(&["execution", "watch", &broken]).code, 1);
     let told = world.type_in(&["execution", "explain", &broken]).out;
-    assert!(told.contains("may have been done"), "{told}");
+    assert!(told.contains("may already have taken effect"), "{told}");
     assert!(told.contains("the disk is full"), "{told}");
     let again = world.type_in(&["execution", "retry", &broken]);
     assert_eq!(again.code, 1, "{}", again.out);
     assert!(again.err.contains("`confirm`"), "{}", again.err);
     world.ask(&["execution", "retry", &broken, "--confirm", "only"]);
-    until(&world, &broken, "may have been done already").await;
+    until(&world, &broken, "may already have taken effect").await;
     assert_eq!(api.asked("breaks").len(), 1);
     world.ask(&["execution", "approve", &broken, "--yes"]);
     assert_eq!(world.type_in(&["execution", "watch", &broken]).code, 0);
 
-    // This one knows the key, as its document says.
+    // This operation declares support for idempotency keys in its document.
     let kept = approved(&world, "keeps").await;
     assert_eq!(world.type_in(&["execution", "watch", &kept]).code, 0);
     for operation in ["breaks", "keeps"] {
@@ -130,7 +130,7 @@ async fn an_api_does_nothing_twice_unless_it_knows_the_key_or_a_person_says_so()
         assert_eq!(asked[0].key, asked[1].key, "{operation}");
     }
 
-    // The step waits for `Retry-After` without using up its only try, unless the pause exceeds its timeout.
+    // The step waits for `Retry-After` without using up its only attempt, unless the delay exceeds its timeout.
     let busy = approved(&world, "busy").await;
     assert_eq!(world.type_in(&["execution", "watch", &busy]).code, 0);
     assert_eq!(api.asked("busy").len(), 2);
@@ -151,7 +151,7 @@ async fn an_api_does_nothing_twice_unless_it_knows_the_key_or_a_person_says_so()
 }
 
 #[tokio::test]
-async fn a_tool_that_changed_since_it_was_signed_is_imported_again() {
+async fn a_tool_that_changed_after_signing_must_be_imported_again() {
     let world = World::up().await;
     let here = world.directory.path();
     let begun = here.join("calls");
@@ -179,7 +179,7 @@ async fn a_tool_that_changed_since_it_was_signed_is_imported_again() {
     let told = world.type_in(&["execution", "explain", &id]).out;
     assert!(told.contains("TOOL_CHANGED"), "{told}");
     assert!(told.contains("controlplane skill import mcp"), "{told}");
-    assert!(!told.contains("may have been done"), "{told}");
+    assert!(!told.contains("may already have taken effect"), "{told}");
     assert!(calls(&begun).is_empty());
 
     import("1.0.1");
@@ -194,7 +194,7 @@ async fn a_tool_that_changed_since_it_was_signed_is_imported_again() {
 }
 
 #[tokio::test]
-async fn a_relative_path_in_a_command_keeps_its_meaning() {
+async fn a_relative_path_in_a_command_works_from_another_directory() {
     let world = World::up().await;
     let here = world.directory.path();
     fs::write(here.join("calls"), "").unwrap();
