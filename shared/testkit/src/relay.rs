@@ -1,4 +1,4 @@
-//! A relay to a server, whose connections can be slow, fall silent, or break.
+//! A TCP relay to a server that can delay, stall or drop its connections.
 
 use std::{
     net::{Ipv4Addr, SocketAddr},
@@ -34,7 +34,7 @@ pub struct Relay {
 #[derive(Clone, Copy, Default)]
 struct Wire {
     delay: Duration,
-    /// Only writes that begin with this text are delayed.
+    /// Only writes that start with this prefix are delayed.
     delayed: &'static str,
     is_silent: bool,
     /// The number of times the connections were cut.
@@ -45,11 +45,11 @@ impl Relay {
     /// Starts a relay to the nats-server at `url`, which runs on this machine.
     pub async fn to(url: &str) -> Self {
         let Ok(target) = url.trim_start_matches("nats://").parse() else {
-            panic!("`{url}` is no address");
+            panic!("invalid address `{url}`");
         };
         let listener = match TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await {
             Ok(listener) => listener,
-            Err(error) => panic!("no port for a relay: {error}"),
+            Err(error) => panic!("cannot bind a port for the relay: {error}"),
         };
         let address = match listener.local_addr() {
             Ok(address) => address,
@@ -86,7 +86,7 @@ impl Relay {
         format!("nats://{}", self.address)
     }
 
-    /// True while a client is connected through the relay.
+    /// Returns true while a client is connected through the relay.
     pub fn is_used(&self) -> bool {
         self.carried.load(Ordering::Relaxed) > 0
     }
@@ -96,18 +96,18 @@ impl Relay {
         self.delay_only("", each_way);
     }
 
-    /// Delays the writes that begin with `prefix`. Later bytes of the same connection wait behind them.
+    /// Delays the writes that start with `prefix`. Later bytes on the same connection are queued behind them.
     pub fn delay_only(&self, prefix: &'static str, each_way: Duration) {
         self.wire
             .send_modify(|wire| (wire.delayed, wire.delay) = (prefix, each_way));
     }
 
-    /// Stops all traffic without closing a connection. New connections get no answer.
+    /// Stops all traffic without closing any connection. New connections get no response.
     pub fn silence(&self) {
         self.wire.send_modify(|wire| wire.is_silent = true);
     }
 
-    /// Ends every connection and accepts new ones.
+    /// Closes every connection but continues to accept new ones.
     pub fn cut(&self) {
         self.wire.send_modify(|wire| wire.breaks += 1);
     }
@@ -135,7 +135,7 @@ async fn carry(near: TcpStream, target: SocketAddr, mut wire: watch::Receiver<Wi
     }
 }
 
-/// Forwards bytes in one direction until the connection ends.
+/// Forwards bytes in one direction until the connection closes.
 async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut wire: watch::Receiver<Wire>) {
     let (take, mut chunks) = mpsc::unbounded_channel();
     let settings = wire.clone();

@@ -1,4 +1,4 @@
-//! A listener that greets like a nats-server of any version and then only answers pings.
+//! A stub that announces itself as a nats-server of a given version and then responds only to pings.
 
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -28,7 +28,7 @@ impl StubServer {
         );
         let task = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
-                // A client may hang up early.
+                // A client may disconnect early.
                 let _ = serve(client, &info).await;
             }
         });

@@ -1,5 +1,5 @@
-//! Checks the shape of the workspace: which crates may use the broker's client, which way dependencies point,
-//! and that tests are built with the released libraries.
+//! Checks the structure of the workspace: which crates may use the NATS client, the direction of dependencies, and
+//! that tests are built with the same libraries as releases.
 
 #![allow(
     clippy::unwrap_used,
@@ -16,7 +16,7 @@ use std::{
 
 use serde_json::Value;
 
-/// The crates that each crate may depend on. Tests may use the test kit as well.
+/// The crates that each crate may depend on. Tests may also use the test kit.
 const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("contracts", &[]),
     ("domain", &["contracts"]),
@@ -60,7 +60,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("fuzz", PARSERS),
 ];
 
-/// The crates that `fuzz` tests because they read outside input. No crate depends on `fuzz`.
+/// The crates that `fuzz` tests because they parse external input. No crate depends on `fuzz`.
 const PARSERS: &[&str] = &[
     "contracts",
     "domain",
@@ -93,7 +93,7 @@ const EVERYTHING: &[&str] = &[
     "replay",
 ];
 
-/// The dependencies of `controlplane`, which holds all services. It can be built without `bench`.
+/// The dependencies of `controlplane`, which contains all services. It can be built without `bench`.
 const COMMAND: &[&str] = &[
     "contracts",
     "domain",
@@ -116,7 +116,7 @@ const COMMAND: &[&str] = &[
     "notifier",
 ];
 
-/// The crates with everything that `replay` decides again, and the log that it reads.
+/// The crates that contain the logic that `replay` re-evaluates and the log that it reads.
 const REPLAYED: &[&str] = &[
     "contracts",
     "domain",
@@ -150,7 +150,7 @@ const LIBRARIES: &[&str] = &[
     "host",
 ];
 
-/// The only crates that may use the broker's client. The bare traffic of `bench` is that client alone.
+/// The only crates that may use the NATS client. `bench` uses it directly to generate baseline traffic.
 const SEE_THE_BROKER: [&str; 4] = ["journal", "worker", "testkit", "bench"];
 
 /// Runs cargo on the locked workspace and returns its output.
@@ -167,14 +167,14 @@ fn cargo(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// The workspace's crates, each with its dependencies outside tests.
+/// Returns the workspace's crates, each with its normal dependencies.
 fn crates() -> BTreeMap<String, BTreeSet<String>> {
     let metadata = cargo(&["metadata", "--format-version=1", "--no-deps"]);
     let metadata: Value = serde_json::from_str(&metadata).unwrap();
     let name = |it: &Value| it["name"].as_str().unwrap().to_owned();
     let list = |it: &Value| it.as_array().unwrap().clone();
     let dependencies = |package: &Value| {
-        // Dependencies of tests and build scripts have a kind.
+        // Only dev and build dependencies have a kind.
         let dependencies = list(&package["dependencies"]).into_iter();
         let of_the_crate = dependencies.filter(|it| it["kind"].is_null());
         of_the_crate.map(|it| name(&it)).collect()
@@ -190,7 +190,7 @@ fn dependencies_point_one_way() {
     for (name, dependencies) in &crates {
         let allowed = allowed
             .get(name.as_str())
-            .unwrap_or_else(|| panic!("`{name}` has no line in MAY_DEPEND_ON"));
+            .unwrap_or_else(|| panic!("`{name}` has no entry in MAY_DEPEND_ON"));
         for dependency in dependencies
             .iter()
             .filter(|name| crates.contains_key(*name))
@@ -204,18 +204,18 @@ fn dependencies_point_one_way() {
 }
 
 #[test]
-fn only_the_journal_the_two_kits_and_the_benchmark_see_the_broker() {
+fn only_the_journal_worker_testkit_and_bench_crates_use_the_nats_client() {
     for (name, dependencies) in crates() {
         let sees = dependencies.contains("async-nats");
         assert!(
             !sees || SEE_THE_BROKER.contains(&name.as_str()),
-            "`{name}` may not depend on async-nats: the journal is the way to the broker"
+            "`{name}` may not depend on async-nats: access the broker through the journal"
         );
     }
 }
 
 #[test]
-fn the_core_does_no_input_or_output() {
+fn the_core_crates_perform_no_io() {
     let crates = crates();
     for name in ["contracts", "domain", "policy", "skills"] {
         for forbidden in ["tokio", "journal", "sqlx", "axum", "reqwest", "tracing"] {
@@ -227,11 +227,11 @@ fn the_core_does_no_input_or_output() {
     }
 }
 
-/// A feature that only tests enable makes cargo build the package and its dependents a second time. The tests
-/// then run with other libraries than the released ones.
+/// A feature that only tests enable makes Cargo build the package and its dependents a second time. The tests then
+/// run with different libraries from the release.
 #[test]
-fn tests_add_no_feature_to_what_is_released() {
-    // A package is listed twice if build scripts or macros use it too.
+fn tests_enable_no_additional_features_in_released_dependencies() {
+    // A package is listed twice if build scripts or macros also use it.
     let packages = |edges: &str| -> BTreeSet<String> {
         let tree = ["tree", "--workspace", "--prefix=none"];
         let tree = cargo(&[&tree[..], &[edges, "--format={p}\t{f}"]].concat());
@@ -248,6 +248,6 @@ fn tests_add_no_feature_to_what_is_released() {
     let added: Vec<_> = tested.difference(&released).filter(is_released).collect();
     assert!(
         added.is_empty(),
-        "with features that only tests ask for: {added:?}"
+        "these packages have features that only tests enable: {added:?}"
     );
 }
