@@ -8,7 +8,7 @@
 )]
 #![allow(
     clippy::disallowed_methods,
-    reason = "ids and the time of a test are nobody's input"
+    reason = "tests need no deterministic IDs or timestamps"
 )]
 
 #[path = "journal_it/appending.rs"]
@@ -50,7 +50,7 @@ mod samples;
 mod starting;
 #[path = "journal_it/tiers.rs"]
 mod tiers;
-#[allow(dead_code, reason = "the library uses it all")]
+#[allow(dead_code, reason = "the library uses all of it")]
 #[path = "../src/jetstream/versions.rs"]
 mod versions;
 #[path = "journal_it/waking.rs"]
@@ -89,7 +89,7 @@ macro_rules! each {
             })+)+
         }
 
-        /// Runs all cases one after the other on one log, because three servers take a while to start.
+        /// Runs all cases sequentially on one log, because a three-server cluster is slow to start.
         #[tokio::test]
         async fn three_servers_conform() {
             let world = world::World::three_servers(4).await;
@@ -101,7 +101,7 @@ macro_rules! each {
     };
 }
 
-/// Runs the append cases again on servers that fsync every append, where concurrent appends are gathered.
+/// Runs the append cases again on servers that fsync every append, where concurrent appends use group commit.
 macro_rules! grouped {
     (appending: $($case:ident)+; $($others:tt)*) => {
         mod in_groups {

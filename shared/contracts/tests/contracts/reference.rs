@@ -22,7 +22,7 @@ fn served() -> impl Iterator<Item = &'static Operation> {
 }
 
 #[test]
-fn the_fixture_is_whole() {
+fn the_fixture_is_complete() {
     let reference = reference();
     assert_eq!(reference.operations.len(), 20);
     assert_eq!(reference.not_served.len(), 3);
@@ -31,7 +31,7 @@ fn the_fixture_is_whole() {
 }
 
 #[test]
-fn every_baseline_operation_is_served_and_every_other_is_known() {
+fn every_baseline_operation_is_served_and_the_rest_are_recognized() {
     let reference = reference();
     let keys: BTreeSet<_> = served().map(|operation| operation.key).collect();
     let expected: BTreeSet<_> = reference.operations.keys().map(String::as_str).collect();
@@ -45,7 +45,7 @@ fn every_baseline_operation_is_served_and_every_other_is_known() {
 }
 
 #[test]
-fn an_operation_has_the_row_of_the_reference() {
+fn operation_metadata_matches_the_reference() {
     let reference = reference();
     for operation in served() {
         let expected = &reference.operations[operation.key];
@@ -56,7 +56,7 @@ fn an_operation_has_the_row_of_the_reference() {
         );
         let capability = format!("{} 1.0.0", operation.capability.unwrap());
         assert_eq!(expected.all("capability"), [capability], "{key}");
-        // Members that are ours may hold personal data too.
+        // Fields that this implementation adds may contain personal data too.
         let pii = expected.all("pii");
         let mut pii = pii.iter().flat_map(|text| text.split(", "));
         assert!(pii.all(|path| operation.pii.contains(&path)), "{key}");
@@ -139,13 +139,13 @@ fn an_event_has_the_fields_of_the_reference() {
 }
 
 #[test]
-fn a_field_that_the_reference_requires_is_written_by_every_event() {
+fn events_always_contain_the_fields_that_the_reference_requires() {
     let reference = reference();
     for event in EventName::ALL {
         let Some(expected) = reference.events.get(&event_key(event)) else {
             continue;
         };
-        // The schema of the type itself, before it is published. Members that the type requires are
+        // The schema of the Rust type, before it is adapted for publication. Fields that the type requires are
         // always written.
         let schema = event.schema().to_value();
         let always = required(&schema);
@@ -159,7 +159,7 @@ fn a_field_that_the_reference_requires_is_written_by_every_event() {
 }
 
 #[test]
-fn capabilities_are_those_of_the_reference() {
+fn capabilities_match_the_reference() {
     let reference = reference();
     assert_eq!(CAPABILITIES.len(), reference.capabilities.len());
     for capability in &CAPABILITIES {
@@ -180,7 +180,8 @@ fn capabilities_are_those_of_the_reference() {
     }
 }
 
-/// Compares a generated schema with the reference contract. Faults are collected, not thrown.
+/// Compares a generated schema with the reference contract, collecting all mismatches instead of stopping at the
+/// first.
 struct Comparison<'a> {
     root: &'a Value,
     reference: &'a Reference,
@@ -196,7 +197,7 @@ impl Comparison<'_> {
         closed: bool,
     ) -> Self {
         if closed && schema.get("additionalProperties") != Some(&Value::Bool(false)) {
-            self.faults.push(format!("{at}: takes unknown members"));
+            self.faults.push(format!("{at}: accepts unknown fields"));
         }
         let required = required(schema);
         let wanted: BTreeSet<_> = expected
@@ -253,7 +254,7 @@ impl Comparison<'_> {
         }
     }
 
-    /// Follows references and takes `null` out of the alternatives.
+    /// Resolves references and removes `null` from the alternatives.
     fn resolve(&self, schema: &Value) -> (Value, bool) {
         let mut schema = schema.clone();
         let mut null = false;
@@ -289,7 +290,7 @@ fn required(schema: &Value) -> BTreeSet<&str> {
         .unwrap_or_default()
 }
 
-/// The JSON types that a schema allows; alternatives that agree count once.
+/// Returns the distinct JSON types that a schema allows.
 fn types(schema: &Value) -> Vec<String> {
     let mut found = BTreeSet::new();
     match schema.get("type") {

@@ -1,4 +1,4 @@
-//! Grants, and the form of refusals.
+//! Grants, and the format of error responses.
 
 use std::collections::BTreeSet;
 
@@ -40,7 +40,7 @@ fn authorise(operation: OperationName, grants: &[Grant], input: Value) -> Result
 }
 
 #[test]
-fn keys_read_back_and_are_unique() {
+fn operation_keys_round_trip_and_are_unique() {
     let mut keys = BTreeSet::new();
     for operation in OperationName::ALL {
         let key = operation.entry().key;
@@ -54,7 +54,7 @@ fn keys_read_back_and_are_unique() {
 }
 
 #[test]
-fn what_a_capability_provides_exists() {
+fn everything_that_a_capability_provides_exists() {
     for capability in &CAPABILITIES {
         for row in capability.provides {
             let known = match row.surface {
@@ -99,7 +99,7 @@ fn without_grants_nothing_is_allowed() {
 }
 
 #[test]
-fn voting_for_and_against_is_one_grant() {
+fn approving_and_rejecting_require_the_same_grant() {
     assert_eq!(
         OperationName::ExecutionApprove.entry().grant,
         Grant::ExecutionApprove
@@ -111,7 +111,7 @@ fn voting_for_and_against_is_one_grant() {
 }
 
 #[test]
-fn an_agent_never_decides_for_people_whatever_its_credential_says() {
+fn an_agent_cannot_approve_or_resolve_regardless_of_its_grants() {
     let agent = actor(ActorType::Agent, &Grant::ALL);
     for operation in OperationName::ALL {
         let allowed = operation.entry().authorise(&agent, &Map::new());
@@ -130,11 +130,11 @@ fn an_agent_never_decides_for_people_whatever_its_credential_says() {
     }
 }
 
-/// What an agent never holds.
+/// The grants that an agent can never hold.
 const PEOPLES: [Grant; 2] = [Grant::ExecutionApprove, Grant::ExecutionResolve];
 
 #[test]
-fn an_outside_planner_needs_no_more_than_to_draft() {
+fn an_external_planner_needs_only_the_draft_grant() {
     let compile = OperationName::PlanCompile;
     assert_eq!(
         authorise(compile, &[Grant::PlanDraft], json!({ "draft": {} })),
@@ -152,10 +152,10 @@ fn an_outside_planner_needs_no_more_than_to_draft() {
     );
 }
 
-/// The requester of an execution needs no grant for its payloads, so the service that answers
-/// checks who the requester was.
+/// The requester of an execution needs no grant for its payloads, so the service that handles the query checks who
+/// the requester is.
 #[test]
-fn payloads_of_a_trace_do_not_stand_in_for_the_trace() {
+fn the_payloads_grant_does_not_replace_the_trace_grant() {
     let trace = OperationName::TraceGet;
     let with = json!({ "includePayloads": true });
     let without = json!({ "includePayloads": false });
@@ -172,7 +172,7 @@ fn payloads_of_a_trace_do_not_stand_in_for_the_trace() {
 }
 
 #[test]
-fn grants_and_codes_read_back() {
+fn grants_and_codes_round_trip() {
     for grant in Grant::ALL {
         assert_eq!(grant.as_str().parse(), Ok(grant));
     }
@@ -194,8 +194,8 @@ fn an_operation_lists_each_error_once() {
 }
 
 #[test]
-fn every_code_is_some_operations() {
-    // Codes for a path that does not exist, and for a mistake that no operation can make.
+fn every_error_code_is_used_by_an_operation() {
+    // Include the `CloudEvents` endpoint, whose errors belong to no operation.
     let used: BTreeSet<_> = OperationName::ALL
         .into_iter()
         .flat_map(|name| name.entry().all_errors())
@@ -209,7 +209,7 @@ fn every_code_is_some_operations() {
 }
 
 #[test]
-fn a_missing_grant_is_named() {
+fn a_missing_grant_is_reported_by_name() {
     let problem = Problem::missing_grant(Grant::ExecutionApprove);
     expect![[r#"
         {
@@ -223,7 +223,7 @@ fn a_missing_grant_is_named() {
 }
 
 #[test]
-fn a_problem_reads_back_with_all_its_findings() {
+fn a_problem_round_trips_with_all_its_findings() {
     let finding = |path: &str| Finding {
         path: path.to_owned(),
         code: "UNKNOWN_SKILL".to_owned(),
@@ -241,7 +241,7 @@ fn a_problem_reads_back_with_all_its_findings() {
 }
 
 #[test]
-fn a_misspelt_option_is_an_error() {
+fn a_misspelled_option_is_an_error() {
     let submit = |extra: Value| {
         let mut input = members(json!({ "workspaceId": "acme", "text": "hello" }));
         input.extend(members(extra));
@@ -258,7 +258,7 @@ fn a_misspelt_option_is_an_error() {
 }
 
 #[test]
-fn what_is_absent_is_left_out() {
+fn absent_fields_are_omitted() {
     let output: intent::SubmitOutput = serde_json::from_value(json!({
         "executionId": "0198f3a0-0000-7000-8000-000000000001",
         "intentId": "0198f3a0-0000-7000-8000-000000000002",
@@ -273,7 +273,7 @@ fn what_is_absent_is_left_out() {
 }
 
 #[test]
-fn words_are_written_as_they_are_serialised() {
+fn as_str_matches_the_serialized_form() {
     let statuses = [
         execution::StepStatus::Pending,
         execution::StepStatus::RetryWait,
@@ -288,19 +288,19 @@ fn words_are_written_as_they_are_serialised() {
     }
 }
 
-/// `schemas/grants.md`: what each operation needs, and who holds it.
+/// Generates `schemas/grants.md`: the grant that each operation requires, and the grants of each role.
 #[test]
-fn the_table_of_grants_is_as_committed() {
+fn the_grants_page_matches_the_committed_file() {
     let needs = |operation: &Operation| {
         let variations = operation
             .variations
             .iter()
             .map(|variation| match variation {
                 Variation::Suffices { member, grant } => {
-                    format!("; with `{member}`, `{grant}` is enough")
+                    format!("; with `{member}`, `{grant}` is sufficient")
                 }
                 Variation::NeededForOthers { member, grant } => {
-                    format!("; with `{member}`, `{grant}` too for what others asked for")
+                    format!("; with `{member}`, also `{grant}` for other principals' requests")
                 }
             });
         let all: Vec<String> = variations.collect();
@@ -322,9 +322,10 @@ fn the_table_of_grants_is_as_committed() {
         format!("| `{role}` | {} | {} |", role.what(), grants.join(", "))
     };
     let mut lines = vec![
-        "# Who may do what".to_owned(),
+        "# Grants and roles".to_owned(),
         String::new(),
-        "Written from the registry.".to_owned(),
+        "A grant is a permission. Each operation requires the grant listed below. This page is generated \
+         from the operation registry.".to_owned(),
         String::new(),
         "| operation | grant |".to_owned(),
         "| --- | --- |".to_owned(),
@@ -332,9 +333,9 @@ fn the_table_of_grants_is_as_committed() {
     lines.extend(OperationName::ALL.map(|name| needs(name.entry())));
     lines.extend([
         String::new(),
-        "A role is a set of grants. `act-as` is in none; an agent holds no `execution.approve` and no"
+        "A role is a set of grants. No role includes `act-as`. Regardless of its roles, an agent never holds"
             .to_owned(),
-        "`execution.resolve`, whatever its roles say, and `schedule.create` only if it is given by name."
+        "`execution.approve` or `execution.resolve`, and holds `schedule.create` only if it is granted explicitly."
             .to_owned(),
         String::new(),
         "| role | does | grants |".to_owned(),
@@ -345,7 +346,7 @@ fn the_table_of_grants_is_as_committed() {
 }
 
 #[test]
-fn nobody_asks_and_votes_by_one_role() {
+fn no_role_can_both_submit_and_approve() {
     for role in Role::ALL {
         let holds = |grant| role.grants().contains(&grant);
         assert!(!(holds(Grant::IntentSubmit) && holds(Grant::ExecutionApprove)));

@@ -1,12 +1,12 @@
-//! The division of requests between the services.
+//! The routing of requests to services.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
 use contracts::registry::{Kind, OperationName, RESOURCES, routing};
 
-/// An ingress that puts both services under one address must know which operations are queries.
+/// An ingress that serves both services at one address must know which operations are queries.
 #[test]
-fn the_examples_of_an_ingress_name_every_query() {
+fn the_ingress_examples_list_every_query() {
     let queries: BTreeSet<String> = OperationName::ALL
         .into_iter()
         .filter(|operation| operation.entry().kind == Kind::Query)
@@ -32,7 +32,7 @@ fn the_examples_of_an_ingress_name_every_query() {
                 "deploy/ingress/{example}: {path}"
             );
         }
-        // The browser console is passed on by the first part of each path.
+        // Web console paths are routed by their first segment.
         let words: BTreeSet<&str> = text
             .split(|of: char| !of.is_ascii_lowercase() && of != '-')
             .collect();
@@ -47,7 +47,7 @@ fn the_examples_of_an_ingress_name_every_query() {
 }
 
 #[test]
-fn the_console_is_beside_the_api() {
+fn console_paths_do_not_overlap_with_api_paths() {
     for path in [
         "/",
         "/executions/7",

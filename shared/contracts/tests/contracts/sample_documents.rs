@@ -1,4 +1,4 @@
-//! The documents that the sample payloads hold, and the ids they share.
+//! The documents contained in the sample payloads, and the IDs that they share.
 
 use contracts::{canonical::Digest, ids::PlanId};
 use serde_json::{Value, json};

@@ -1,9 +1,9 @@
-//! A payload of each event as this build writes it, with every member it can have. The sample of a
-//! new event is written from it. Committed samples stay as they were.
+//! A payload for each event as this build writes it, with every possible field. The sample for a new event is
+//! generated from it. Committed samples never change.
 
 #![expect(
     clippy::wildcard_enum_match_arm,
-    reason = "`members` names every event; the functions below it have their share each"
+    reason = "`members` matches every event; each function below it handles only its own subset"
 )]
 
 use contracts::event::EventName;
@@ -15,7 +15,7 @@ use super::sample_documents::{
     run_id, step_facts, step_verdict,
 };
 
-/// Adds the members that are in every decision based on the catalogue.
+/// Adds the fields common to all decisions that are based on the catalog.
 fn on_facts(mut payload: Value) -> Value {
     let members = payload.as_object_mut().unwrap();
     members.insert("catalogue".to_owned(), json!(17));
@@ -127,7 +127,7 @@ fn notices(event: EventName) -> Value {
             }],
             "reportedAt": AT,
         }),
-        other => unreachable!("`{other}` is not about notices"),
+        other => unreachable!("`{other}` is not a notification event"),
     }
 }
 
@@ -154,7 +154,7 @@ fn schedules(event: EventName) -> Value {
             "reason": "refunds are made at once now",
             "disabledAt": AT,
         }),
-        other => unreachable!("`{other}` is not about schedules"),
+        other => unreachable!("`{other}` is not a schedule event"),
     }
 }
 
@@ -238,11 +238,11 @@ fn requests(event: EventName) -> Value {
             "compensations": ["refund-undo"],
             "requestedAt": AT,
         })),
-        other => unreachable!("`{other}` is no request"),
+        other => unreachable!("`{other}` is not a request event"),
     }
 }
 
-/// What people and programs tell a running execution.
+/// Returns the payload of an event that users or clients send to a running execution.
 fn told(event: EventName) -> Value {
     match event {
         EventName::StepResolved => of_step(json!({
@@ -278,7 +278,7 @@ fn told(event: EventName) -> Value {
             "by": ada(),
             "reportedAt": AT,
         }),
-        other => unreachable!("nobody tells `{other}`"),
+        other => unreachable!("`{other}` is not sent to a running execution"),
     }
 }
 
@@ -366,7 +366,7 @@ fn catalogue(event: EventName) -> Value {
             "reason": "the writer was replaced",
             "resolvedAt": AT,
         }),
-        other => unreachable!("`{other}` is not of the catalogue"),
+        other => unreachable!("`{other}` is not a catalog event"),
     }
 }
 
@@ -424,7 +424,7 @@ fn plans(event: EventName) -> Value {
                 "judgedAt": AT,
             }),
         ))),
-        other => unreachable!("`{other}` is not about a plan"),
+        other => unreachable!("`{other}` is not a plan event"),
     }
 }
 
@@ -522,7 +522,7 @@ fn runs(event: EventName) -> Value {
             "errorMessage": "skill `acme.refunds` is not available any more",
             "problem": { "attempts": 3 },
         }))),
-        other => unreachable!("`{other}` is not about a run"),
+        other => unreachable!("`{other}` is not a run event"),
     }
 }
 

@@ -1,8 +1,7 @@
-//! A committed sample of every event: it must decode, and hash the same, for ever.
+//! A committed sample of every event. Each must decode and produce the same hash in all future versions.
 //!
-//! A sample is never written again. A new event gets its own with
-//! `UPDATE_SAMPLES=1 cargo test --test contracts`; an old sample that no longer decodes means that
-//! the log of an installation no longer decodes either.
+//! Samples are never regenerated. To create one for a new event, run `UPDATE_SAMPLES=1 cargo test --test
+//! contracts`. If an old sample fails to decode, so will the logs of existing installations.
 
 use std::{
     collections::BTreeMap,
@@ -27,7 +26,7 @@ use serde_json::Value;
 
 use super::{sample_documents::EXECUTION, sample_payloads::payload};
 
-/// An event as it is stored, and its content.
+/// An event in its stored form, and its decoded content.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Sample {
@@ -64,13 +63,16 @@ fn sample(event: EventName) -> Sample {
     serde_json::from_str(&text).unwrap()
 }
 
-/// Writes the sample of a new event, and only of a new one.
+/// Writes the sample of an event that does not have one yet.
 fn write(event: EventName) -> String {
-    #[expect(clippy::disallowed_methods, reason = "how a test is told to write")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "an environment variable enables update mode"
+    )]
     let asked = std::env::var("UPDATE_SAMPLES").is_ok_and(|value| value == "1");
     assert!(
         asked,
-        "`{event}` has no sample; to write one: UPDATE_SAMPLES=1 cargo test --test contracts"
+        "`{event}` has no sample; create one with: UPDATE_SAMPLES=1 cargo test --test contracts"
     );
     let envelope = sealed(event);
     let sample = Sample {
@@ -106,7 +108,7 @@ fn sealed(name: EventName) -> Envelope {
         AggregateKind::Schedule => AggregateId::schedule(workspace, &"nightly".parse().unwrap()),
     };
     let time: Timestamp = "2026-01-02T03:04:05.678Z".parse().unwrap();
-    // The first event of an execution has no event before it. The others are given one.
+    // The first event of an execution has no predecessor. All other events get a fictitious one.
     let head = (name != EventName::IntentReceived).then(|| Head {
         version: 6,
         hash: Digest::of(b"the event before"),
@@ -130,7 +132,7 @@ fn sealed(name: EventName) -> Envelope {
     .0
 }
 
-/// A hold has no constructor, because nothing places holds yet. Its subject is its only form.
+/// Returns the aggregate of the committed hold samples, parsed from their subject.
 fn hold() -> AggregateId {
     "controlPlane.acme.hold.1e.support=2Edesk.1.hold.placed"
         .parse::<Subject>()
@@ -139,7 +141,7 @@ fn hold() -> AggregateId {
 }
 
 #[test]
-fn every_sample_decodes_and_hashes_as_it_did() {
+fn every_sample_decodes_and_keeps_its_hash() {
     for event in EventName::ALL {
         let sample = sample(event);
         let envelope = sample.envelope();
@@ -152,19 +154,19 @@ fn every_sample_decodes_and_hashes_as_it_did() {
 }
 
 #[test]
-fn every_sample_is_of_an_event_that_is_still_known() {
+fn every_sample_belongs_to_a_known_event() {
     for entry in fs::read_dir(folder()).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         let event = name.strip_suffix(".json").and_then(EventName::parse);
         assert!(
             event.is_some(),
-            "`{name}`: an event that was stored is never forgotten"
+            "`{name}`: an event type that has been stored must never be removed"
         );
     }
 }
 
 #[test]
-fn encoding_and_decoding_again_changes_nothing() {
+fn events_round_trip_through_encoding() {
     for event in EventName::ALL {
         let sample = sample(event);
         let decoded = Recorded::decode(&sample.envelope()).unwrap();
@@ -180,7 +182,7 @@ fn encoding_and_decoding_again_changes_nothing() {
 }
 
 #[test]
-fn old_and_new_payloads_fit_the_published_schema() {
+fn old_and_new_payloads_match_the_published_schema() {
     for event in EventName::ALL {
         let schema = event_schema(event).to_value();
         let validator = jsonschema::options()
@@ -198,7 +200,7 @@ fn old_and_new_payloads_fit_the_published_schema() {
 }
 
 #[test]
-fn an_optional_member_may_be_absent_and_no_other() {
+fn only_optional_fields_may_be_absent() {
     for event in EventName::ALL {
         let schema = event.schema().to_value();
         let required = schema["required"].as_array().unwrap();
@@ -214,7 +216,7 @@ fn an_optional_member_may_be_absent_and_no_other() {
 }
 
 #[test]
-fn a_new_sample_has_every_member() {
+fn a_new_sample_has_every_field() {
     for event in EventName::ALL {
         let schema = event.schema().to_value();
         let json = payload(event);
@@ -228,7 +230,7 @@ fn a_new_sample_has_every_member() {
 }
 
 #[test]
-fn a_member_that_a_newer_writer_added_does_no_harm() {
+fn a_field_added_by_a_newer_writer_is_ignored() {
     for event in EventName::ALL {
         let sample = sample(event);
         let mut json = sample.json.clone();
@@ -241,10 +243,10 @@ fn a_member_that_a_newer_writer_added_does_no_harm() {
     }
 }
 
-/// An event of newer rules may contain anything, so it is not a poison message even if it does not
+/// An event written under newer rules may contain anything, so it is not a poison message even if it fails to
 /// decode.
 #[test]
-fn an_event_of_newer_rules_is_told_from_a_broken_one() {
+fn an_event_with_newer_rules_is_distinguished_from_a_corrupt_one() {
     use contracts::record::{Recorded, Undecodable};
     let sample = sample(EventName::ExecutionFailed);
     let read = |rules: u32| {
@@ -263,9 +265,9 @@ fn an_event_of_newer_rules_is_told_from_a_broken_one() {
     ));
 }
 
-/// The decoder is recursive. Its limit on depth applies long before the stack ends.
+/// The decoder is recursive. Its depth limit applies long before the stack would overflow.
 #[test]
-fn a_payload_that_nests_without_end_is_broken_and_ends_nothing() {
+fn a_deeply_nested_payload_is_rejected_without_a_stack_overflow() {
     use contracts::record::{Recorded, Undecodable};
     let mut envelope = sample(EventName::IntentReceived).envelope();
     for level in [0x91_u8, 0x81] {

@@ -15,7 +15,7 @@ use serde_json::{Map, Value};
 const COMMAND: &str = "UPDATE_EXPECT=1 cargo test --test contracts";
 
 #[test]
-fn the_schemas_of_operations_are_as_committed() {
+fn operation_schemas_match_the_committed_files() {
     let mut files = BTreeMap::new();
     for operation in OperationName::ALL.map(OperationName::entry) {
         files.insert(
@@ -31,7 +31,7 @@ fn the_schemas_of_operations_are_as_committed() {
 }
 
 #[test]
-fn the_schemas_of_events_are_as_committed() {
+fn event_schemas_match_the_committed_files() {
     let files = EventName::ALL
         .into_iter()
         .map(|event| {
@@ -45,7 +45,7 @@ fn the_schemas_of_events_are_as_committed() {
 }
 
 #[test]
-fn the_operations_over_http_are_as_committed() {
+fn the_http_api_documents_match_the_committed_files() {
     let document = openapi::document();
     agree(
         "http",
@@ -56,9 +56,9 @@ fn the_operations_over_http_are_as_committed() {
     );
 }
 
-/// The answers to these examples are tested on a running system, in `controlplane_it`.
+/// The responses to these examples are tested against a running system in `controlplane_it`.
 #[test]
-fn every_example_of_an_input_is_one() {
+fn every_example_input_matches_its_schema() {
     for name in OperationName::ALL {
         let entry = name.entry();
         let example = Value::Object(examples::input(name));
@@ -70,7 +70,7 @@ fn every_example_of_an_input_is_one() {
 }
 
 #[test]
-fn what_is_said_over_nats_is_as_committed() {
+fn the_asyncapi_document_matches_the_committed_file() {
     let document = asyncapi::document();
     agree(
         "nats",
@@ -78,9 +78,9 @@ fn what_is_said_over_nats_is_as_committed() {
     );
 }
 
-/// Two definitions of one name would become one component of a description.
+/// Two different definitions with the same name would collapse into one component of an API description.
 #[test]
-fn no_two_definitions_have_one_name() {
+fn definition_names_are_unambiguous() {
     let operations = OperationName::ALL.map(OperationName::entry);
     let schemas = operations
         .iter()
@@ -99,7 +99,7 @@ fn no_two_definitions_have_one_name() {
 }
 
 #[test]
-fn every_reference_of_the_openapi_document_leads_somewhere() {
+fn every_reference_in_the_openapi_document_resolves() {
     let document = openapi::document();
     let references = references(&document);
     assert!(references.len() > 100, "{}", references.len());
@@ -116,7 +116,7 @@ fn every_reference_of_the_openapi_document_leads_somewhere() {
     assert_eq!(distinct.len(), ids.len(), "{ids:?}");
 }
 
-/// Every `$ref` of a document.
+/// Returns every `$ref` in a document.
 pub(super) fn references(document: &Value) -> Vec<&str> {
     fn walk<'a>(value: &'a Value, found: &mut Vec<&'a str>) {
         match value {
@@ -138,7 +138,7 @@ pub(super) fn references(document: &Value) -> Vec<&str> {
 }
 
 #[test]
-fn every_schema_is_a_schema_and_names_itself() {
+fn every_schema_is_valid_and_has_a_unique_id() {
     let operations = OperationName::ALL.map(OperationName::entry);
     let schemas = operations
         .iter()
@@ -150,12 +150,12 @@ fn every_schema_is_a_schema_and_names_itself() {
         assert!(jsonschema::meta::is_valid(&schema), "{schema}");
         jsonschema::validator_for(&schema).unwrap();
         let id = schema["$id"].as_str().unwrap();
-        assert!(ids.insert(id.to_owned()), "two schemas are `{id}`");
+        assert!(ids.insert(id.to_owned()), "duplicate schema ID `{id}`");
     }
 }
 
 #[test]
-fn what_is_marked_as_personal_is_what_the_registry_lists() {
+fn fields_marked_as_personal_data_match_the_registry() {
     for operation in OperationName::ALL.map(OperationName::entry) {
         let listed = |paths: &[&str]| paths.iter().map(|path| (*path).to_owned()).collect();
         let expected: BTreeSet<String> = listed(operation.pii);
@@ -177,7 +177,7 @@ fn what_is_marked_as_personal_is_what_the_registry_lists() {
     assert_eq!(marked(&intent), BTreeSet::from(["text".to_owned()]));
 }
 
-/// Paths to the members that a schema marks with `x-pii`.
+/// Returns the paths of the fields that a schema marks with `x-pii`.
 fn marked(root: &Value) -> BTreeSet<String> {
     fn walk(root: &Value, schema: &Value, path: &[&str], found: &mut BTreeSet<String>) {
         if schema.get("x-pii") == Some(&Value::Bool(true)) {
@@ -209,10 +209,13 @@ fn marked(root: &Value) -> BTreeSet<String> {
     found
 }
 
-/// Compares the files of one folder with what is generated, or writes them.
+/// Compares the files in a directory with the generated schemas, or updates them.
 #[track_caller]
 fn agree(folder: &str, files: &BTreeMap<String, Value>) {
-    #[expect(clippy::disallowed_methods, reason = "how a test is told to write")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "an environment variable enables update mode"
+    )]
     let update = std::env::var("UPDATE_EXPECT").is_ok_and(|value| value == "1");
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../schemas")
@@ -237,7 +240,7 @@ fn agree(folder: &str, files: &BTreeMap<String, Value>) {
     }
     assert!(
         update || differing.is_empty(),
-        "not as the code says: {differing:?} in {}; to write them anew: {COMMAND}",
+        "outdated files: {differing:?} in {}; regenerate them with: {COMMAND}",
         folder.display()
     );
 }
@@ -255,7 +258,7 @@ fn committed(folder: &Path) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Prints a schema with sorted keys, whatever `serde_json` was built with.
+/// Formats a schema with sorted keys, regardless of the features that `serde_json` was built with.
 fn pretty(schema: &Value) -> String {
     fn sorted(value: &Value) -> Value {
         match value {

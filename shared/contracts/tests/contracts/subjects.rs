@@ -1,4 +1,4 @@
-//! Subjects: each has one spelling, and nothing that a user sends is left unencoded.
+//! Subjects: each has one canonical form, and all user input in them is encoded.
 
 use contracts::{
     event::{EventName, Service},
@@ -17,13 +17,13 @@ const SUBJECT: &str =
 #[track_caller]
 fn refused(text: &str) -> InvalidSubject {
     match text.parse::<Subject>() {
-        Ok(subject) => panic!("`{text}` is taken as {subject:?}"),
+        Ok(subject) => panic!("`{text}` was accepted as {subject:?}"),
         Err(error) => error,
     }
 }
 
 #[test]
-fn a_subject_says_where_an_event_belongs() {
+fn a_subject_identifies_the_aggregate_version_and_event() {
     let subject: Subject = SUBJECT.parse().unwrap();
     assert_eq!(subject.version, 4);
     assert_eq!(subject.event, EventName::StepStarted);
@@ -41,7 +41,7 @@ fn a_subject_says_where_an_event_belongs() {
 }
 
 #[test]
-fn filters_begin_as_the_subjects_do() {
+fn filters_share_the_prefix_of_their_subjects() {
     let subject: Subject = SUBJECT.parse().unwrap();
     let prefix = "controlPlane.acme.execution.29.0198f3a0-0000-7000-8000-000000000001";
     assert_eq!(subject.aggregate.prefix(), prefix);
@@ -50,7 +50,7 @@ fn filters_begin_as_the_subjects_do() {
 }
 
 #[test]
-fn another_spelling_is_refused() {
+fn a_non_canonical_subject_is_rejected() {
     for (from, to) in [
         ("controlPlane.", "controlplane."),
         ("controlPlane.", ""),
@@ -77,13 +77,13 @@ fn another_spelling_is_refused() {
 }
 
 #[test]
-fn a_refusal_says_which_part_is_wrong() {
+fn the_error_identifies_the_invalid_part() {
     let kind = SUBJECT.replacen(".execution.", ".lane.", 1);
     assert_eq!(refused(&kind), InvalidSubject::Aggregate(kind.clone()));
     let shard = SUBJECT.replacen(".29.", ".2a.", 1);
     assert_eq!(refused(&shard), InvalidSubject::Shard(shard.clone()));
-    // The shard is checked even if the rest may come from a newer version, because newer versions
-    // spell it the same way.
+    // The shard is checked even if the rest may come from a newer version, because newer versions format it the
+    // same way.
     for other in [".+29.", ".029.", ".2G.", ".."] {
         let shard = SUBJECT
             .replacen(".29.", other, 1)
@@ -101,7 +101,7 @@ fn an_event_belongs_to_one_kind_of_aggregate() {
 }
 
 #[test]
-fn tokens_hold_no_character_with_a_meaning_on_the_broker() {
+fn tokens_contain_no_characters_that_are_special_to_the_broker() {
     assert_eq!(encode_token("support.desk"), "support=2Edesk");
     assert_eq!(encode_token("a*>= é"), "a=2A=3E=3D=20=C3=A9");
     for token in [
@@ -121,7 +121,7 @@ fn shards_are_the_first_six_bits_of_the_sha_256() {
 }
 
 #[test]
-fn every_event_name_reads_back_and_has_a_writer() {
+fn every_event_name_round_trips_and_has_a_writer() {
     for event in EventName::ALL {
         assert_eq!(EventName::parse(event.as_str()), Some(event));
         assert!(!event.writers().is_empty(), "{event}");
@@ -185,28 +185,28 @@ proptest! {
     #![proptest_config(super::properties())]
 
     #[test]
-    fn a_subject_reads_back(subject in subjects()) {
+    fn a_subject_round_trips(subject in subjects()) {
         let text = subject.to_string();
         prop_assert_eq!(text.parse::<Subject>(), Ok(subject));
         prop_assert!(text.bytes().all(|byte| byte.is_ascii_graphic() && !b"*>".contains(&byte)));
     }
 
     #[test]
-    fn any_text_fits_into_one_token_and_comes_back(text in ".+") {
+    fn any_string_round_trips_through_a_single_token(text in ".+") {
         let token = encode_token(&text);
         prop_assert!(token.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-=".contains(&b)));
         prop_assert_eq!(decode_token(&token), Some(text));
     }
 
     #[test]
-    fn a_token_that_decodes_is_the_one_spelling(token in "[a-zA-Z0-9_=.*-]{0,12}") {
+    fn a_token_that_decodes_is_canonical(token in "[a-zA-Z0-9_=.*-]{0,12}") {
         if let Some(text) = decode_token(&token) {
             prop_assert_eq!(encode_token(&text), token);
         }
     }
 
     #[test]
-    fn a_subject_that_parses_is_the_one_spelling(
+    fn a_subject_that_parses_is_canonical(
         token in "[a-z0-9=A-F]{1,6}", shard in 0_u8..64, version in "[+0-9]{1,4}",
     ) {
         let text = format!("controlPlane.acme.skill.{shard:02x}.{token}.{version}.skill.disabled");
@@ -217,7 +217,7 @@ proptest! {
 }
 
 #[test]
-fn a_prefix_names_its_aggregate_whatever_its_kind() {
+fn a_prefix_identifies_an_aggregate_of_any_kind() {
     for event in EventName::ALL {
         let kind = event.aggregate().as_str();
         let id = "support.refunds";

@@ -1,4 +1,4 @@
-//! Values that reasons quote from a request.
+//! Redaction of the request values that are quoted in reasons.
 
 use contracts::wording::{quoted, without_quoted};
 

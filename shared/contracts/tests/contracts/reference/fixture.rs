@@ -11,7 +11,7 @@ pub struct Reference {
     pub models: BTreeMap<String, BTreeMap<String, Type>>,
 }
 
-/// The words after the block's name, and its properties in order.
+/// A block: the words of its first line, and its properties in order.
 pub struct Block {
     pub head: Vec<String>,
     properties: Vec<(String, String)>,
