@@ -1,4 +1,4 @@
-//! Laws that hold for every history that the deciders can write.
+//! Invariants that hold for every history that the deciders can write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ use super::kit::{
     shop, workspace,
 };
 
-/// The same cases on every machine.
+/// Uses a fixed seed, so that every machine runs the same cases.
 fn config(cases: u32) -> Config {
     Config {
         cases,
@@ -49,11 +49,10 @@ fn live(beginning: &Beginning, happenings: &[Happening]) -> World {
 proptest! {
     #![proptest_config(config(500))]
 
-    /// Every decision on the way is checked: it never leaves the legal states, it yields nothing
-    /// when it is made again, and it continues from any prefix of itself. A process at rest waits
-    /// for a later instant.
+    /// Checks every decision in the history: it leads to a legal state, produces no events when repeated, and
+    /// resumes correctly from any prefix of its events. An idle process has only future timers.
     #[test]
-    fn a_decided_history_holds_together(
+    fn every_generated_history_is_consistent(
         beginning in life::beginning(),
         happenings in life::happenings(),
     ) {
@@ -64,7 +63,7 @@ proptest! {
     }
 
     #[test]
-    fn every_history_can_be_brought_to_its_end(
+    fn every_history_can_run_to_completion(
         beginning in life::beginning(),
         happenings in life::happenings(),
     ) {
@@ -90,7 +89,7 @@ fn check_history(world: &World) {
     }
 }
 
-/// An independent record of what may run, kept without the fold.
+/// An independent model of what is allowed to run, maintained without the fold.
 #[derive(Default)]
 struct History {
     ended: bool,
@@ -102,7 +101,7 @@ struct History {
     blocks: BTreeMap<StepId, (StepBlocked, BTreeSet<PrincipalId>)>,
     attempts: BTreeMap<StepId, StepStarted>,
     completed: BTreeSet<StepId>,
-    /// The steps whose next attempt has a new key.
+    /// The steps whose next attempt has a new idempotency key.
     reopened: BTreeSet<StepId>,
 }
 
@@ -119,14 +118,14 @@ impl History {
         ];
         assert!(
             !self.ended || may_follow.contains(&event.name()),
-            "`{}` follows the end",
+            "`{}` was recorded after the execution finished",
             event.name()
         );
         match event {
             Event::IntentReceived(event) => self.requester = Some(event.actor.id.clone()),
             Event::PlanCompiled(event) => {
                 for step in &event.plan.steps {
-                    // What may have been done is undone too, though it was never completed.
+                    // A step with an unknown outcome is also compensated, although it never completed.
                     let needs = step.needs.iter().filter(|_| step.undoes.is_none());
                     let needs = needs.cloned().collect();
                     self.needs.insert(step.id.clone(), needs);
@@ -161,14 +160,14 @@ impl History {
             Event::StepCompleted(event) => {
                 assert!(
                     self.completed.insert(event.step_id.clone()),
-                    "two effects of one key"
+                    "a step completed twice with one idempotency key"
                 );
                 assert!(self.attempts.contains_key(&event.step_id));
             }
             Event::StepResolved(event) if event.resolution == Resolution::Done => {
                 assert!(
                     self.completed.insert(event.step_id.clone()),
-                    "what was done is resolved"
+                    "a completed step was resolved"
                 );
             }
             Event::StepReopened(event) => {
@@ -190,7 +189,7 @@ impl History {
         let id = &event.step_id;
         assert!(
             !self.completed.contains(id),
-            "a completed effect is repeated"
+            "a completed step was started again"
         );
         assert!(
             self.needs[id]
@@ -222,8 +221,8 @@ impl History {
     }
 }
 
-/// Counts how often the cases above meet each kind of state, because a law about states that are
-/// never reached says nothing.
+/// Checks that the generated cases reach each kind of state, because an invariant proves nothing about states that
+/// are never reached.
 #[test]
 fn the_random_histories_reach_every_kind_of_state() {
     use proptest::{strategy::ValueTree, test_runner::TestRunner};
@@ -245,7 +244,7 @@ fn the_random_histories_reach_every_kind_of_state() {
             .or_default() += 1;
         }
     }
-    // Workers bring the first two, and the others are met in longer searches only.
+    // Workers cause the first two, and only longer searches reach the others.
     let written_otherwise = [
         EventName::StepReported,
         EventName::StepAccepted,
@@ -259,14 +258,14 @@ fn the_random_histories_reach_every_kind_of_state() {
         if of_an_execution && !written_otherwise.contains(&name) {
             assert!(
                 met.contains_key(name.as_str()),
-                "`{name}` is never met: {met:#?}"
+                "`{name}` is never reached: {met:#?}"
             );
         }
     }
     assert!(met.contains_key("takeover"), "{met:#?}");
 }
 
-/// Objects with their members in another order.
+/// Returns the value with the fields of each object reordered.
 fn reordered(value: &Value, order: &mut impl FnMut(usize) -> usize) -> Value {
     match value {
         Value::Object(members) => {
@@ -307,7 +306,7 @@ proptest! {
     #![proptest_config(config(64))]
 
     #[test]
-    fn a_plan_has_the_same_bytes_whatever_the_order_of_what_it_comes_from(
+    fn plan_bytes_do_not_depend_on_the_order_of_keys_steps_or_skills(
         keys in any::<u64>(),
         steps in Just(wide()).prop_shuffle(),
         skills in Just(vec!["ops", "shared", "alpha", "zeta"]).prop_shuffle(),
@@ -341,7 +340,7 @@ proptest! {
     }
 
     #[test]
-    fn anything_may_be_offered_as_a_draft(noise in noise()) {
+    fn compiling_arbitrary_json_never_panics(noise in noise()) {
         let source = Source::Draft { draft: &noise, origin: PlanSource::Intent };
         let shop = Shop::empty();
         if let Err(refused) = compile(source, &workspace(), &shop.catalogue) {
@@ -353,7 +352,7 @@ proptest! {
     }
 }
 
-/// JSON that looks a little like a draft.
+/// Generates JSON that loosely resembles a draft.
 fn noise() -> impl Strategy<Value = Value> {
     let word = prop::sample::select(vec![
         "steps",
@@ -398,8 +397,8 @@ fn noise() -> impl Strategy<Value = Value> {
 }
 
 #[test]
-fn a_backoff_of_none_is_the_next_decision_and_no_redelivery() {
-    // A retry without a backoff is the only wait that is over when it begins.
+fn a_zero_backoff_retries_in_the_next_decision_without_a_redelivery() {
+    // A retry without a backoff is the only wait that is due as soon as it starts.
     let mut at_once = super::kit::step("a");
     at_once["retry"] = json!({ "maxAttempts": 2, "backoffMs": 0, "backoffMsMax": 0 });
     let world = super::kit::given(&[at_once])

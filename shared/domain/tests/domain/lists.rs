@@ -1,4 +1,4 @@
-//! Steps for each item of a list: what is planned, and what follows for other steps.
+//! Tests for `forEach`: the steps that it expands to, and how they affect other steps.
 
 use contracts::{
     canonical,
@@ -26,7 +26,7 @@ fn planned(steps: &[Value]) -> Result<Plan, Vec<String>> {
     }
 }
 
-/// The steps of a plan, one a line: what comes before them, and what they are given.
+/// Checks the steps of a plan, one per line, with their dependencies and inputs.
 #[track_caller]
 fn check(steps: &[Value], expected: &Expect) {
     let plan = planned(steps).unwrap_or_else(|faults| panic!("{faults:#?}"));
@@ -56,7 +56,7 @@ fn each(id: &str, items: &Value, with: &Value) -> Value {
 }
 
 #[test]
-fn each_item_has_a_step_of_its_own() {
+fn each_item_gets_its_own_step() {
     let refunds = json!([
         { "order": "A-1", "name": "Ann" },
         { "order": "A-2", "odd": { "$literal": { "$gte": 1 } } },
@@ -77,7 +77,7 @@ fn each_item_has_a_step_of_its_own() {
 }
 
 #[test]
-fn whoever_names_the_list_means_all_its_items() {
+fn a_reference_to_the_list_step_covers_all_its_items() {
     let mut told = step("told");
     told["needs"] = json!(["refund"]);
     let mut all = step("all");
@@ -114,7 +114,7 @@ fn an_empty_list_has_no_steps() {
 }
 
 #[test]
-fn no_more_run_at_the_same_time_than_the_draft_says() {
+fn max_parallel_limits_concurrent_items() {
     let mut refund = each("refund", &json!([1, 2, 3, 4]), &json!({}));
     refund["maxParallel"] = json!(2);
     given(&[refund])
@@ -150,7 +150,7 @@ fn a_condition_reads_the_item() {
         "refund-0 skipped",
         "refund-2 skipped",
     ]);
-    // The plan is the same when it is read again.
+    // The plan survives a serialization round trip.
     refund["forEach"] = json!([null, 1]);
     refund["when"] = json!("item == null");
     let plan = planned(&[refund]).unwrap();
@@ -160,7 +160,7 @@ fn a_condition_reads_the_item() {
 }
 
 #[test]
-fn a_fault_names_its_items() {
+fn findings_identify_the_affected_items() {
     let orders = json!([{ "order": "1" }, { "order": 2 }, {}]);
     let mut lookup = each("look", &orders, &json!({ "order": { "$item": "/order" } }));
     lookup["uses"] = json!("ops/lookup");
@@ -181,7 +181,7 @@ fn a_fault_names_its_items() {
 }
 
 #[test]
-fn a_list_that_is_none_is_refused() {
+fn invalid_lists_are_rejected() {
     let from = json!({ "$from": "/steps/other/output" });
     for (items, expected) in [
         (
@@ -236,7 +236,7 @@ fn a_list_that_is_none_is_refused() {
 }
 
 #[test]
-fn rules_1_do_not_know_lists() {
+fn rules_version_1_does_not_support_lists() {
     let draft = draft(&[each("refund", &json!([1]), &json!({}))]);
     let source = Source::Draft {
         draft: &draft,

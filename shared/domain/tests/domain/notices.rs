@@ -1,4 +1,4 @@
-//! Who is told of what, and from when on.
+//! Tests for notification rules: which destinations are notified of which triggers, and from when.
 
 use contracts::{
     event::{Event, Service},
@@ -25,7 +25,7 @@ fn rule(on: &[Happening], to: &[&str], minutes_before: Option<u32>) -> NoticeRul
     }
 }
 
-/// Stores what was decided at an instant.
+/// Stores events with the timestamp `now`.
 fn after(notices: Notices, events: impl IntoIterator<Item = Event>, now: i64) -> Notices {
     events.into_iter().fold(notices, |notices, event| {
         let aggregate = AggregateId::notices(workspace());
@@ -54,7 +54,7 @@ fn told(notices: &Notices, happening: Happening, now: i64) -> Vec<&str> {
 }
 
 #[test]
-fn rules_count_from_then_on_and_a_change_interrupts_nobody_who_stays() {
+fn rules_apply_from_when_they_are_set_and_retained_destinations_miss_nothing() {
     let waits = Happening::ApprovalWaits;
     let notices = set(Notices::default(), &[rule(&[waits], &["a", "b"], None)], 10);
     assert_eq!(told(&notices, waits, 9), [""; 0]);
@@ -62,13 +62,13 @@ fn rules_count_from_then_on_and_a_change_interrupts_nobody_who_stays() {
     assert_eq!(told(&notices, Happening::ExecutionFailed, 10), [""; 0]);
 
     let notices = set(notices, &[rule(&[waits], &["b", "c"], None)], 20);
-    // What happened before the change is told to who stays, and not to who is new or gone.
+    // Events from before the change go to retained destinations, but not to added or removed ones.
     assert_eq!(told(&notices, waits, 15), ["b"]);
     assert_eq!(told(&notices, waits, 20), ["b", "c"]);
 }
 
 #[test]
-fn a_reminder_comes_before_the_expiry_and_not_before_half_of_the_time() {
+fn a_reminder_is_sent_before_expiry_but_not_before_half_the_timeout() {
     let expires = Happening::ApprovalExpires;
     let rules = [
         rule(&[expires], &["usual", "early"], None),
@@ -85,7 +85,7 @@ fn a_reminder_comes_before_the_expiry_and_not_before_half_of_the_time() {
 }
 
 #[test]
-fn only_news_of_a_destination_is_stored() {
+fn only_changes_of_destination_state_are_stored() {
     let stands = |state, now| Destination {
         name: name("a"),
         kind: None,
@@ -100,7 +100,7 @@ fn only_news_of_a_destination_is_stored() {
         (failing, None, true),
         (failing, None, false),
         (ready, None, true),
-        // A request is answered in any case.
+        // The response to a test request is always stored.
         (ready, Some(7), true),
     ] {
         let event = notices::report(&notices, answers, vec![stands(state, 5)], at(5));

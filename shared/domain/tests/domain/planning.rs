@@ -1,4 +1,4 @@
-//! The planner: turns an intent or a draft into a plan, a request for a draft, or a rejection.
+//! Tests for the planner, which turns an intent or a draft into a plan, a draft request or a rejection.
 
 use contracts::{
     event::Event,
@@ -21,7 +21,7 @@ fn a_draft_in_the_intent_is_compiled() {
 }
 
 #[test]
-fn a_draft_in_the_intent_that_does_not_compile_ends_it() {
+fn an_intent_whose_draft_does_not_compile_is_rejected() {
     given(&[])
         .when(Input::Planner)
         .then(["rejected: compile for good"])
@@ -31,7 +31,7 @@ fn a_draft_in_the_intent_that_does_not_compile_ends_it() {
 }
 
 #[test]
-fn an_intent_without_a_draft_asks_for_one() {
+fn an_intent_without_a_draft_requests_one() {
     submitted(submission(None))
         .when(Input::Planner)
         .then(["draft requested #1"])
@@ -41,7 +41,7 @@ fn an_intent_without_a_draft_asks_for_one() {
 }
 
 #[test]
-fn a_playbook_that_is_not_there_ends_it() {
+fn an_intent_with_an_unknown_playbook_is_rejected() {
     let mut submission = submission(None);
     submission.metadata = Some(json!({ "playbook": "none" }).as_object().unwrap().clone());
     submitted(submission)
@@ -52,7 +52,7 @@ fn a_playbook_that_is_not_there_ends_it() {
 }
 
 #[test]
-fn an_offered_draft_is_compiled() {
+fn a_submitted_draft_is_compiled() {
     let world = offered(draft(&[step("a")]))
         .when(Input::Planner)
         .then(["compiled"])
@@ -63,7 +63,7 @@ fn an_offered_draft_is_compiled() {
 }
 
 #[test]
-fn a_compile_rejection_and_then_a_good_draft() {
+fn a_valid_draft_is_accepted_after_a_compile_rejection() {
     offered(draft(&[]))
         .when(Input::Planner)
         .then(["rejected: compile"])
@@ -79,7 +79,7 @@ fn a_compile_rejection_and_then_a_good_draft() {
 }
 
 #[test]
-fn what_is_wrong_with_a_draft_is_kept_until_the_next() {
+fn the_findings_of_a_draft_are_kept_until_the_next_one() {
     let world = offered(draft(&[])).when(Input::Planner);
     let Stage::DraftRefused { attempt, findings } = &world.known().stage else {
         panic!("{:?}", world.known().stage);
@@ -89,7 +89,7 @@ fn what_is_wrong_with_a_draft_is_kept_until_the_next() {
 }
 
 #[test]
-fn the_same_bad_draft_may_be_offered_again_and_is_refused_again() {
+fn the_same_invalid_draft_can_be_resubmitted_and_is_rejected_again() {
     offered(draft(&[]))
         .when(Input::Planner)
         .when(Input::Planner)
@@ -100,7 +100,7 @@ fn the_same_bad_draft_may_be_offered_again_and_is_refused_again() {
 }
 
 #[test]
-fn the_fifth_bad_draft_ends_it() {
+fn the_fifth_invalid_draft_rejects_the_intent() {
     let mut world = awaiting();
     for _ in 1..5 {
         world = world
@@ -121,7 +121,7 @@ fn the_fifth_bad_draft_ends_it() {
 }
 
 #[test]
-fn a_draft_that_never_comes_ends_it() {
+fn the_intent_is_rejected_if_no_draft_arrives_in_time() {
     awaiting()
         .at(HOUR - 1)
         .when(Input::Planner)
@@ -135,7 +135,7 @@ fn a_draft_that_never_comes_ends_it() {
 }
 
 #[test]
-fn a_draft_that_came_in_time_is_compiled_after_the_time() {
+fn a_draft_submitted_in_time_is_compiled_even_after_the_timeout() {
     awaiting()
         .at(HOUR - 1)
         .when(Input::Offer(draft(&[step("a")])))
@@ -145,7 +145,7 @@ fn a_draft_that_came_in_time_is_compiled_after_the_time() {
 }
 
 #[test]
-fn the_planner_waits_for_the_draft_it_asked_for() {
+fn the_planner_sets_a_timer_for_the_requested_draft() {
     let world = awaiting();
     let waits: Vec<_> = waits::of_planner(&world.state)
         .into_iter()
@@ -157,7 +157,7 @@ fn the_planner_waits_for_the_draft_it_asked_for() {
 }
 
 #[test]
-fn nothing_is_planned_after_a_cancel() {
+fn nothing_is_planned_after_cancellation() {
     for world in [given(&[step("a")]), offered(draft(&[step("a")]))] {
         world
             .when(Input::Cancel("sam"))
@@ -171,7 +171,7 @@ fn nothing_is_planned_after_a_cancel() {
 }
 
 #[test]
-fn a_plan_names_what_it_was_compiled_on() {
+fn a_plan_records_the_catalog_and_pins_it_was_compiled_with() {
     let world = given(&[step("a")]).planned();
     let compiled = world.known().compiled().unwrap();
     assert_eq!(compiled.catalogue, world.shop.catalogue.sequence());
@@ -181,7 +181,7 @@ fn a_plan_names_what_it_was_compiled_on() {
 }
 
 #[test]
-fn a_rejection_has_each_finding_in_words_too() {
+fn a_rejection_includes_each_finding_as_a_readable_reason() {
     let world = given(&[]).when(Input::Planner);
     let Some(Event::PlanRejected(rejected)) = world.log.last().map(|last| &last.event) else {
         panic!("{:?}", world.log.last());
@@ -190,7 +190,8 @@ fn a_rejection_has_each_finding_in_words_too() {
     assert_eq!(
         rejected.reasons.as_deref(),
         Some(
-            &["STEPS_MISSING at `/steps`: a draft has at least one step in `steps`".to_owned()][..]
+            &["STEPS_MISSING at `/steps`: `steps` must be a list of at least one step".to_owned()]
+                [..]
         )
     );
 }

@@ -1,4 +1,4 @@
-//! Playbooks: by name, by phrase, with parameters.
+//! Tests for selecting playbooks by name or by phrase, and for their parameters.
 
 use contracts::{events::planner::PlanSource, ids::WorkspaceId};
 use domain::compile::{Compiled, Source, compile, playbook_of};
@@ -40,7 +40,7 @@ fn stocked() -> Shop {
     shop
 }
 
-/// Compiles an intent with this text and metadata. Returns the plan or its faults.
+/// Compiles an intent with this text and metadata. Returns the plan or its findings.
 fn compiled(shop: &Shop, text: &str, metadata: &Value) -> Result<Option<Compiled>, Vec<String>> {
     let workspace = workspace();
     let words = |findings: Vec<contracts::plan::Finding>| {
@@ -69,7 +69,7 @@ fn refused<const N: usize>(shop: &Shop, metadata: &Value, expected: [&str; N]) {
 }
 
 #[test]
-fn a_playbook_is_taken_by_its_name_and_filled_in() {
+fn a_playbook_is_selected_by_name_and_its_parameters_are_substituted() {
     let params = json!({ "order": "A-1", "minor": 500 });
     for name in ["refund", "ops/refund"] {
         let compiled = compiled(&stocked(), "", &named(name, &params))
@@ -87,7 +87,7 @@ fn a_playbook_is_taken_by_its_name_and_filled_in() {
 }
 
 #[test]
-fn a_playbook_is_taken_by_a_phrase_whatever_its_case() {
+fn a_playbook_is_selected_by_a_case_insensitive_phrase() {
     let params = json!({ "params": { "order": "A-1", "minor": 500 } });
     let text = "Hello! please GIVE me my Money Back, now";
     assert!(compiled(&stocked(), text, &params).unwrap().is_some());
@@ -95,7 +95,7 @@ fn a_playbook_is_taken_by_a_phrase_whatever_its_case() {
 }
 
 #[test]
-fn other_parameters_are_another_source_of_the_same_playbook() {
+fn different_parameters_change_the_params_digest_but_not_the_playbook_digest() {
     let source = |minor: i64| {
         let params = json!({ "order": "A-1", "minor": minor });
         compiled(&stocked(), "", &named("refund", &params))
@@ -119,7 +119,7 @@ fn other_parameters_are_another_source_of_the_same_playbook() {
 }
 
 #[test]
-fn a_playbook_that_is_not_installed_or_not_named_by_a_text_is_unknown() {
+fn a_missing_playbook_or_a_non_string_name_is_reported_as_unknown() {
     for name in [json!("none"), json!("other/refund"), json!(7)] {
         refused(
             &stocked(),
@@ -130,7 +130,7 @@ fn a_playbook_that_is_not_installed_or_not_named_by_a_text_is_unknown() {
 }
 
 #[test]
-fn a_playbook_of_a_disabled_version_is_not_there() {
+fn a_playbook_of_a_disabled_version_is_unavailable() {
     let mut shop = stocked();
     shop.disable("ops", Some("1.1.0"));
     refused(
@@ -141,7 +141,7 @@ fn a_playbook_of_a_disabled_version_is_not_there() {
 }
 
 #[test]
-fn a_name_or_a_phrase_that_fits_several_playbooks_is_ambiguous() {
+fn a_name_or_phrase_that_matches_several_playbooks_is_ambiguous() {
     let mut shop = stocked();
     shop.install("shop", "1.0.0", &with_playbook());
     let params = json!({ "order": "A-1", "minor": 500 });
@@ -163,7 +163,7 @@ fn a_name_or_a_phrase_that_fits_several_playbooks_is_ambiguous() {
 }
 
 #[test]
-fn a_shared_playbook_is_there_unless_the_workspace_has_its_own() {
+fn a_shared_playbook_is_available_unless_a_workspace_skill_hides_it() {
     let mut shop = Shop::stocked();
     shop.install_in(&WorkspaceId::global(), "shared", "1.0.0", &with_playbook());
     let params = json!({ "order": "A-1", "minor": 500 });
@@ -182,7 +182,7 @@ fn a_shared_playbook_is_there_unless_the_workspace_has_its_own() {
 }
 
 #[test]
-fn parameters_fit_their_schema() {
+fn parameters_must_match_their_schema() {
     refused(
         &stocked(),
         &named("refund", &json!({ "order": 7, "minor": 5 })),
@@ -194,7 +194,7 @@ fn parameters_fit_their_schema() {
 }
 
 #[test]
-fn a_parameter_that_is_missing_is_one_fault() {
+fn a_missing_parameter_is_reported_once() {
     refused(
         &stocked(),
         &named("refund", &json!({ "order": "A-1" })),
@@ -211,7 +211,7 @@ fn a_parameter_that_is_missing_is_one_fault() {
 }
 
 #[test]
-fn parameters_are_data_and_name_no_parameter() {
+fn parameter_values_cannot_reference_other_parameters() {
     let params = json!({ "order": "A-1", "minor": { "$param": "/order" } });
     let faults = compiled(&stocked(), "", &named("refund", &params)).unwrap_err();
     assert_eq!(
@@ -224,7 +224,7 @@ fn parameters_are_data_and_name_no_parameter() {
 }
 
 #[test]
-fn a_playbook_whose_schema_cannot_be_used_is_invalid() {
+fn a_playbook_with_an_unusable_schema_is_invalid() {
     let mut metadata = with_playbook();
     metadata["playbooks"]["refund"]["params"] = json!({ "type": 7 });
     let mut shop = Shop::stocked();
@@ -237,7 +237,7 @@ fn a_playbook_whose_schema_cannot_be_used_is_invalid() {
 }
 
 #[test]
-fn an_intent_that_names_a_playbook_is_planned_by_it() {
+fn an_intent_that_matches_a_playbook_is_planned_from_it() {
     let mut submission = submission(None);
     submission.text = "give me my money back".to_owned();
     submission.metadata = json!({ "params": { "order": "A-1", "minor": 5 } })
@@ -254,7 +254,7 @@ fn an_intent_that_names_a_playbook_is_planned_by_it() {
 }
 
 #[test]
-fn a_source_says_where_its_steps_come_from() {
+fn the_source_identifies_the_playbook() {
     let shop = stocked();
     let workspace = workspace();
     let metadata = named("refund", &json!({}));

@@ -1,4 +1,4 @@
-//! Steps that are completed later, by reports from outside.
+//! Tests for asynchronous steps, which are completed by external reports.
 
 use contracts::{canonical::Digest, event::Service};
 use domain::execution::{
@@ -14,7 +14,7 @@ use super::kit::{
 fn a_report(attempt: u32, result: Result<Value, Failed>) -> Report {
     Report {
         step: "a".parse().unwrap(),
-        // The executors of the kit draw their tokens like this.
+        // The test kit's executors derive their tokens this way.
         token_hash: Digest::of(format!("a {attempt}").as_bytes()),
         by: who("fulfilment"),
         result,
@@ -37,7 +37,7 @@ fn ask(world: &World, attempt: u32, result: Result<Value, Failed>) -> Decision {
     report(world.known(), &a_report(attempt, result), at(world.now))
 }
 
-/// Stores a report, and checks that a repetition changes nothing.
+/// Stores a report, and checks that repeating it changes nothing.
 fn reported(mut world: World, attempt: u32, result: Result<Value, Failed>) -> World {
     let events = ask(&world, attempt, result.clone()).unwrap();
     assert_eq!(events.len(), 1);
@@ -65,7 +65,7 @@ fn accepted() -> World {
 }
 
 #[test]
-fn whoever_is_woken_by_a_report_ends_the_step() {
+fn any_executor_woken_by_a_report_completes_the_step() {
     reported(accepted(), 1, Ok(done()))
         .when_woken(2)
         .then(["a completed #1", "b started #1"])
@@ -74,13 +74,13 @@ fn whoever_is_woken_by_a_report_ends_the_step() {
 }
 
 #[test]
-fn a_report_may_come_before_the_worker_has_answered() {
+fn a_report_can_arrive_before_the_worker_responds() {
     let world = reported(given(&[step("a")]).driven(), 1, Ok(done()));
     world
         .clone()
         .when_woken(2)
         .then(["a completed #1", "completed"])
-        // The worker's own answer comes after the report.
+        // The worker's own response arrives after the report.
         .when(succeeded("a", 1))
         .then_refused("AlreadyEnded");
     world
@@ -91,7 +91,7 @@ fn a_report_may_come_before_the_worker_has_answered() {
 }
 
 #[test]
-fn a_failure_that_is_reported_is_tried_again_where_it_may() {
+fn a_reported_failure_is_retried_if_it_is_retryable() {
     reported(accepted(), 1, Err(broken(true)))
         .when_woken(2)
         .then(["a failed #1: SOLD_OUT, again"])
@@ -101,7 +101,7 @@ fn a_failure_that_is_reported_is_tried_again_where_it_may() {
     reported(accepted(), 1, Err(broken(false)))
         .when_woken(2)
         .then(["a failed #1: SOLD_OUT", "failed: STEP_FAILED"]);
-    // Only an executor can say that nothing was sent, and that the attempt was no try.
+    // Only an executor can record that a call was never sent, so that the attempt does not count.
     let as_if_unsent = Failed {
         code: Some(FACTS_CHANGED.to_owned()),
         ..broken(true)
@@ -112,7 +112,7 @@ fn a_failure_that_is_reported_is_tried_again_where_it_may() {
 }
 
 #[test]
-fn what_was_reported_in_time_counts_although_it_is_read_late() {
+fn a_timely_report_counts_even_if_it_is_processed_late() {
     let late = i64::try_from(ACCEPTED_MS_DEFAULT).unwrap() + 1;
     reported(accepted(), 1, Ok(done()))
         .at(late)
@@ -120,9 +120,9 @@ fn what_was_reported_in_time_counts_although_it_is_read_late() {
         .then(["a completed #1", "b started #1"]);
 }
 
-/// The time at which a report was recorded decides whether the deadline is met.
+/// The time at which a report was recorded determines whether the deadline was met.
 #[test]
-fn what_was_reported_before_the_deadline_completes_a_run_that_is_read_after_it() {
+fn a_report_before_the_deadline_completes_the_run_even_if_processed_after_it() {
     let accepted = || {
         with_deadline(&[step("a")])
             .driven()
@@ -143,9 +143,9 @@ fn what_was_reported_before_the_deadline_completes_a_run_that_is_read_after_it()
         .then(["a failed #1: SOLD_OUT", "failed: STEP_FAILED"]);
 }
 
-/// The reported step is completed, but no other step starts after the deadline.
+/// The reported step completes, but no other step starts after the deadline.
 #[test]
-fn what_was_reported_before_the_deadline_starts_nothing_after_it() {
+fn a_report_before_the_deadline_starts_no_steps_after_it() {
     let two = with_deadline(&[step("a"), after("b", &["a"])]);
     let accepted = two.driven().when(accepting(ACCEPTED_MS_DEFAULT));
     reported(accepted.at(DEADLINE - 1), 1, Ok(done()))
@@ -155,7 +155,7 @@ fn what_was_reported_before_the_deadline_starts_nothing_after_it() {
 }
 
 #[test]
-fn a_worker_says_how_long_it_takes_within_bounds() {
+fn the_completion_time_that_a_worker_requests_is_clamped() {
     for (asked, given_ms) in [(0, 1), (5000, 5000), (u64::MAX, ACCEPTED_MS_MAX)] {
         let world = given(&[step("a")]).driven().when(accepting(asked));
         assert_eq!(world.waits()[0].due, at(i64::try_from(given_ms).unwrap()));
@@ -163,7 +163,7 @@ fn a_worker_says_how_long_it_takes_within_bounds() {
 }
 
 #[test]
-fn the_token_says_of_which_attempt_a_report_is() {
+fn the_token_identifies_the_attempt_of_a_report() {
     assert_eq!(refused(&accepted(), 2, Ok(done())), "TOKEN_INVALID");
     let mut elsewhere = a_report(1, Ok(done()));
     elsewhere.step = "z".parse().unwrap();
@@ -172,7 +172,7 @@ fn the_token_says_of_which_attempt_a_report_is() {
 }
 
 #[test]
-fn a_success_counts_of_any_attempt_and_a_failure_of_the_last_one() {
+fn a_success_counts_for_any_attempt_and_a_failure_only_for_the_latest() {
     // The attempt was taken over, but the worker of the first attempt may still report.
     let taken = given(&[step("a")])
         .driven()
@@ -187,13 +187,13 @@ fn a_success_counts_of_any_attempt_and_a_failure_of_the_last_one() {
         .then(["a failed #2: SOLD_OUT", "failed: STEP_FAILED"]);
 }
 
-/// A reported failure does not concern the attempt under way if its own attempt was taken over.
+/// A reported failure does not affect the running attempt if its own attempt was taken over.
 #[test]
-fn a_failure_that_was_overtaken_ends_nothing() {
+fn a_reported_failure_is_applied_before_a_takeover() {
     let world = reported(given(&[step("a")]).driven(), 1, Err(broken(false)));
     let mut overtaken = world;
     let started = overtaken.clone().forgetting().when_delivered(2, "a");
-    // An executor that is woken acts on the report first.
+    // A woken executor processes the report first.
     started.then(["a failed #1: SOLD_OUT", "failed: STEP_FAILED"]);
     overtaken = overtaken.when_woken(2);
     assert_eq!(refused(&overtaken, 1, Ok(done())), "ALREADY_REPORTED");
@@ -212,7 +212,7 @@ fn the_first_report_counts() {
 }
 
 #[test]
-fn a_report_while_it_stops_is_the_end_that_is_waited_for() {
+fn a_report_while_stopping_lets_the_execution_finish() {
     reported(
         given(&[step("a")]).driven().when(Input::Cancel("sam")),
         1,
@@ -220,17 +220,16 @@ fn a_report_while_it_stops_is_the_end_that_is_waited_for() {
     )
     .when_woken(2)
     .then(["a completed #1", "failed: CANCELLED"]);
-    // A step that is cancelled while it waits ends at once, and a later report is recorded all the
-    // same.
+    // A step that is cancelled while waiting fails immediately, but a later report is still recorded.
     let cancelled = accepted().when(Input::Cancel("sam")).when_woken(2);
     reported(cancelled, 1, Ok(done()))
         .when_woken(2)
         .then(["a completed #1"]);
 }
 
-/// A success that is reported between two attempts spares the next one.
+/// A success reported between two attempts makes the next attempt unnecessary.
 #[test]
-fn a_success_counts_between_two_attempts_too() {
+fn a_success_reported_between_attempts_counts() {
     let waiting = accepted().at(HOUR * 25).when_timer(2);
     let waiting = waiting.then(["a failed #1: TIMEOUT, again"]);
     assert_eq!(

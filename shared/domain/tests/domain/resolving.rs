@@ -1,4 +1,4 @@
-//! The word of a person about a step whose run has failed, and how the execution goes on.
+//! Tests for manually resolving a step of a failed run, and for how the execution then resumes.
 
 use contracts::{
     event::{Event, Service},
@@ -29,7 +29,7 @@ fn pay(id: &str) -> Value {
     json!({ "id": id, "uses": "bank/pay" })
 }
 
-/// A payment without an answer, and a note of what it brought.
+/// A payment that timed out, followed by a step that uses its output.
 fn in_doubt() -> World {
     paying(&[pay("pay"), bound("note", "pay")])
         .driven()
@@ -49,7 +49,7 @@ fn answer(step: &str, resolution: Resolution, by: &str) -> Answer {
     }
 }
 
-/// Asks as intake does: what was said is stored before the execution goes on.
+/// Resolves a step as the intake service does: the resolution is stored before the execution resumes.
 fn say(mut world: World, answer: &Answer) -> Result<(World, Vec<String>), Rejection> {
     let now = at(world.now);
     let mut said = Vec::new();
@@ -59,7 +59,7 @@ fn say(mut world: World, answer: &Answer) -> Result<(World, Vec<String>), Reject
         world.store(event, Service::Intake, None);
     }
     let run = world.step(answer.step.as_str()).resolved.as_ref();
-    let run = run.expect("it is recorded").run_id;
+    let run = run.expect("the resolution is recorded").run_id;
     for event in intake::go_on(world.known(), run, &answer.by, &answer.reason, now)? {
         said.push(words(&event));
         world.store(event, Service::Intake, None);
@@ -84,7 +84,7 @@ fn refused(world: &World, answer: &Answer) -> String {
 }
 
 #[test]
-fn a_step_that_was_done_is_not_called_again() {
+fn a_step_resolved_as_done_is_not_called_again() {
     let world = said(in_doubt(), &answer("pay", Resolution::Done, "ann"))
         .when_woken(1)
         .then(["run 2 started", "note proposed: InputsKnown"]);
@@ -101,9 +101,9 @@ fn a_step_that_was_done_is_not_called_again() {
         .then(["completed"]);
 }
 
-/// Policy judges what follows with the output that the person gave.
+/// Policy evaluates later steps with the output that the user supplied.
 #[test]
-fn what_a_person_says_does_not_go_round_policy() {
+fn a_resolution_does_not_bypass_policy() {
     said(
         in_doubt().says("note", super::kit::blocked()),
         &answer("pay", Resolution::Done, "ann"),
@@ -116,7 +116,7 @@ fn what_a_person_says_does_not_go_round_policy() {
 }
 
 #[test]
-fn a_step_that_was_not_done_runs_again_and_nothing_is_in_doubt() {
+fn a_step_resolved_as_not_done_runs_again_with_no_unknown_outcome() {
     let world = said(in_doubt(), &answer("pay", Resolution::NotDone, "ann"))
         .when_woken(1)
         .then(["run 2 started", "pay started #2"]);
@@ -130,9 +130,9 @@ fn a_step_that_was_not_done_runs_again_and_nothing_is_in_doubt() {
     assert_eq!(keys[0], keys[1]);
 }
 
-/// An approval covers one payment. It still covers the one that was not made, and not a second one.
+/// An approval covers one payment. It still covers a payment that was not made, but not a second one.
 #[test]
-fn people_are_asked_anew_only_where_it_may_happen_twice() {
+fn approval_is_required_again_only_if_the_step_may_take_effect_twice() {
     let failed = || {
         paying(&[pay("pay")])
             .says("pay", assist())
@@ -154,7 +154,7 @@ fn people_are_asked_anew_only_where_it_may_happen_twice() {
 }
 
 #[test]
-fn who_asked_for_a_step_that_people_approve_does_not_resolve_it() {
+fn the_requester_cannot_resolve_a_step_that_required_approval() {
     let approved = paying(&[pay("pay")])
         .says("pay", assist())
         .driven()
@@ -174,7 +174,7 @@ fn who_asked_for_a_step_that_people_approve_does_not_resolve_it() {
 }
 
 #[test]
-fn what_was_said_first_counts() {
+fn the_first_resolution_counts() {
     let done = answer("pay", Resolution::Done, "ann");
     let world = said(in_doubt(), &done);
     let same = Answer {
@@ -189,14 +189,14 @@ fn what_was_said_first_counts() {
         let told = other.unwrap_err();
         assert_eq!(told.code(), "ALREADY_RESOLVED");
         let told = told.to_string();
-        assert!(told.contains("`ann` said"), "{told}");
+        assert!(told.contains("`ann` already reported"), "{told}");
         assert!(told.contains("was done: it is in the books"), "{told}");
     }
 }
 
-/// The request is sent again after a failure between the two events.
+/// The request is retried after a crash between the two events.
 #[test]
-fn what_was_recorded_and_did_not_go_on_goes_on_when_it_is_said_again() {
+fn repeating_a_recorded_resolution_resumes_the_execution() {
     let answer = answer("pay", Resolution::Done, "ann");
     let mut world = in_doubt();
     let events = intake::resolve(world.known(), &answer, &world.shop.catalogue, at(world.now));
@@ -209,7 +209,7 @@ fn what_was_recorded_and_did_not_go_on_goes_on_when_it_is_said_again() {
 }
 
 #[test]
-fn it_goes_on_once_every_step_in_doubt_is_resolved() {
+fn the_execution_resumes_once_every_unknown_outcome_is_resolved() {
     let world = paying(&[pay("one"), pay("two")])
         .driven()
         .when(silent("one", 1))
@@ -231,9 +231,9 @@ fn it_goes_on_once_every_step_in_doubt_is_resolved() {
         .then(["one started #2"]);
 }
 
-/// Another failure makes it a new question, unless the caller names the run that was looked at.
+/// A new failure needs a new resolution, unless the request specifies the earlier run.
 #[test]
-fn a_later_failure_is_resolved_anew() {
+fn a_later_failure_needs_a_new_resolution() {
     let not_done = answer("pay", Resolution::NotDone, "ann");
     let first = in_doubt().known().run_id();
     let world = said(in_doubt(), &not_done)
@@ -252,7 +252,7 @@ fn a_later_failure_is_resolved_anew() {
 }
 
 #[test]
-fn an_output_has_to_fit_the_action() {
+fn a_supplied_output_must_match_the_action_schema() {
     let lookup = json!({
         "id": "a", "uses": "ops/lookup", "with": { "order": "7" }, "retry": { "maxAttempts": 1 },
     });
@@ -280,7 +280,7 @@ fn an_output_has_to_fit_the_action() {
 }
 
 #[test]
-fn only_a_step_that_failed_or_may_have_been_done_is_resolved() {
+fn only_a_step_that_failed_or_has_an_unknown_outcome_can_be_resolved() {
     let done = |step: &str| answer(step, Resolution::Done, "ann");
     let running = given(&[step("a"), after("b", &["a"])]).driven();
     assert_eq!(refused(&running, &done("a")), "NOT_FAILED");
@@ -325,7 +325,7 @@ fn after_a_cancellation_an_outcome_is_recorded_and_nothing_resumes() {
 }
 
 #[test]
-fn readers_see_who_said_what_and_why() {
+fn the_record_shows_who_resolved_a_step_and_why() {
     let failed = record::record(in_doubt().known()).steps.unwrap();
     let may: Vec<_> = failed.iter().map(|step| step.may_resolve).collect();
     assert_eq!(may, [None, Some(true)]);
@@ -339,19 +339,19 @@ fn readers_see_who_said_what_and_why() {
     let told = record::explained::of(&record);
     let told: Vec<_> = told.iter().map(|it| it.text.as_str()).collect();
     let said =
-        "`bob` said at 2023-11-14T22:13:20.000Z that step `pay` was done: it is in the books.";
+        "`bob` reported at 2023-11-14T22:13:20.000Z that step `pay` was done: it is in the books.";
     assert!(told.contains(&said), "{told:#?}");
 }
 
-/// A worker that answers after all does not change what was said.
+/// A late response from the worker does not change the resolution.
 #[test]
-fn a_late_result_is_refused() {
+fn a_late_result_is_rejected() {
     let world = said(in_doubt(), &answer("pay", Resolution::Done, "ann"))
         .when_woken(1)
         .when(super::kit::succeeded("pay", 1))
         .then_refused("AlreadyEnded");
     let StepState::Completed { output, .. } = &world.step("pay").state else {
-        panic!("it stays completed");
+        panic!("the step stays completed");
     };
     assert_eq!(**output, json!({ "value": 7 }));
 }

@@ -1,4 +1,4 @@
-//! Retries of a failed run: when they are allowed, and what they keep.
+//! Tests for retrying a failed run: when a retry is allowed, and what it preserves.
 
 use contracts::{
     events::executor::{EffectOutcome, FailureCode},
@@ -15,7 +15,7 @@ use super::kit::{
 };
 
 #[test]
-fn a_retry_goes_on_from_the_failed_step_without_repeating_effects() {
+fn a_retry_resumes_from_the_failed_step_without_repeating_effects() {
     let world = given(&[step("a"), after("b", &["a"]), after("c", &["b"])])
         .driven()
         .when_succeeded("a")
@@ -35,7 +35,7 @@ fn a_retry_goes_on_from_the_failed_step_without_repeating_effects() {
 }
 
 #[test]
-fn an_attempt_that_was_never_sent_is_no_try() {
+fn an_unsent_attempt_does_not_count_toward_max_attempts() {
     let outdated = |attempt: u32| {
         let failure = Failure {
             code: FACTS_CHANGED.to_owned(),
@@ -64,7 +64,7 @@ fn an_attempt_that_was_never_sent_is_no_try() {
 }
 
 #[test]
-fn a_retry_follows_every_code_that_decides_nothing() {
+fn a_retry_is_allowed_after_failures_that_are_not_decisions() {
     let failed = given(&[step("a")]).driven().when_failed("a").when_woken(1);
     let gone = given(&[step("a")])
         .judged()
@@ -97,7 +97,7 @@ fn a_retry_follows_every_code_that_decides_nothing() {
 }
 
 #[test]
-fn a_retry_never_goes_round_a_decision() {
+fn a_retry_never_bypasses_a_decision() {
     let cancelled = given(&[step("a")])
         .driven()
         .when(Input::Cancel("sam"))
@@ -129,13 +129,13 @@ fn a_retry_never_goes_round_a_decision() {
 }
 
 #[test]
-fn a_retry_of_what_never_ran_is_illegal() {
+fn a_retry_of_an_execution_that_never_ran_is_illegal() {
     let world = with_deadline(&[step("a")]).at(DEADLINE).when_timer(1);
     retried(world).is(Status::Corrupt);
 }
 
 #[test]
-fn who_retries_after_the_deadline_sets_it_aside() {
+fn a_retry_after_the_deadline_removes_the_deadline() {
     let world = with_deadline(&[step("a")])
         .says("a", assist())
         .driven()
@@ -164,7 +164,7 @@ fn a_retry_before_the_deadline_keeps_it() {
 }
 
 #[test]
-fn a_retry_that_could_not_start_may_be_asked_for_again() {
+fn a_retry_that_could_not_start_can_be_requested_again() {
     let world = with_deadline(&[step("a"), after("b", &["a"])])
         .driven()
         .when_succeeded("a")
@@ -182,7 +182,7 @@ fn a_retry_that_could_not_start_may_be_asked_for_again() {
 }
 
 #[test]
-fn an_expired_approval_is_asked_for_anew_by_a_retry() {
+fn a_retry_requests_an_expired_approval_again() {
     let world = given(&[step("a")])
         .says("a", assist())
         .driven()
@@ -199,7 +199,7 @@ fn an_expired_approval_is_asked_for_anew_by_a_retry() {
 }
 
 #[test]
-fn an_approval_that_was_given_serves_the_retry() {
+fn an_earlier_approval_covers_the_retry() {
     let world = given(&[step("a")])
         .says("a", assist())
         .driven()
@@ -214,7 +214,7 @@ fn an_approval_that_was_given_serves_the_retry() {
 }
 
 #[test]
-fn tries_begin_anew_with_a_retry_and_attempts_count_on() {
+fn a_retry_resets_tries_but_attempt_numbers_keep_increasing() {
     let world = given(&[tried("a", 1)])
         .driven()
         .when_failed("a")
@@ -230,9 +230,9 @@ fn tries_begin_anew_with_a_retry_and_attempts_count_on() {
         .then(["completed"]);
 }
 
-/// A repeated cancel gets the same answer, even by the id of a run that never began.
+/// A repeated cancellation gets the same response, even with the ID of a run that never started.
 #[test]
-fn a_run_that_was_called_off_before_it_began_is_called_off_once() {
+fn cancelling_a_run_before_it_starts_is_idempotent() {
     let to_come = retried(
         given(&[step("a")])
             .driven()

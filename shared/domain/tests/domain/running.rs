@@ -1,4 +1,4 @@
-//! The executor: starts, order of steps, waiting, and the end of a run.
+//! Tests for the executor: starting, step order, waits, and finishing a run.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use super::kit::{
 };
 
 #[test]
-fn a_judged_plan_starts_by_itself() {
+fn an_evaluated_plan_starts_automatically() {
     given(&[step("a")])
         .judged()
         .when_woken(1)
@@ -27,7 +27,7 @@ fn a_judged_plan_starts_by_itself() {
 }
 
 #[test]
-fn a_run_ends_when_its_last_step_has() {
+fn a_run_completes_with_its_last_step() {
     given(&[step("a")])
         .driven()
         .when_succeeded("a")
@@ -40,7 +40,7 @@ fn a_run_ends_when_its_last_step_has() {
 }
 
 #[test]
-fn independent_steps_start_together_and_others_when_what_they_need_is_done() {
+fn independent_steps_start_together_and_others_wait_for_their_dependencies() {
     given(&[
         after("a", &["c", "d"]),
         step("b"),
@@ -77,7 +77,7 @@ fn nothing_happens_before_there_is_a_verdict() {
 }
 
 #[test]
-fn in_mode_observe_it_ends_after_the_verdict() {
+fn observe_mode_completes_after_the_verdict() {
     let mut submission = submission(Some(draft(&[step("a")])));
     submission.mode = Mode::Observe;
     let world = submitted(submission)
@@ -92,7 +92,7 @@ fn in_mode_observe_it_ends_after_the_verdict() {
 }
 
 #[test]
-fn a_manual_start_is_waited_for() {
+fn a_manual_execution_waits_to_be_started() {
     by_hand()
         .when_woken(1)
         .then_nothing()
@@ -106,7 +106,7 @@ fn a_manual_start_is_waited_for() {
 }
 
 #[test]
-fn a_manual_start_that_never_comes_ends_it() {
+fn a_manual_execution_fails_if_it_is_never_started() {
     let world = by_hand()
         .at(7 * DAY - 1)
         .when_timer(1)
@@ -120,7 +120,7 @@ fn a_manual_start_that_never_comes_ends_it() {
 }
 
 #[test]
-fn judging_again_begins_the_time_for_a_start_anew() {
+fn reevaluation_resets_the_start_timeout() {
     by_hand()
         .at(6 * DAY)
         .when(Input::Verify)
@@ -135,7 +135,7 @@ fn judging_again_begins_the_time_for_a_start_anew() {
 }
 
 #[test]
-fn a_plan_that_is_not_what_was_judged_does_not_start() {
+fn a_plan_that_differs_from_the_evaluated_one_does_not_start() {
     let mut world = World::empty();
     let honest = given(&[step("a")]).judged();
     for recorded in &honest.log {
@@ -149,7 +149,7 @@ fn a_plan_that_is_not_what_was_judged_does_not_start() {
 }
 
 #[test]
-fn a_started_step_has_all_that_its_dispatch_needs() {
+fn a_started_step_records_everything_needed_for_dispatch() {
     let world = given(&[step("a")]).driven();
     let Some(Event::StepStarted(started)) = world.log.last().map(|last| &last.event) else {
         panic!("{:?}", world.log.last());
@@ -166,7 +166,7 @@ fn a_started_step_has_all_that_its_dispatch_needs() {
 }
 
 #[test]
-fn the_key_of_a_step_is_the_same_for_ever() {
+fn step_idempotency_keys_are_stable() {
     let key = |step: &str| idempotency_key(execution_id(), &step.parse().unwrap(), 0).to_string();
     expect!["2a7393a4b2085a901b64fd72beb346ebfb9f5d772d5de9ea79d3317c3d2c6593"]
         .assert_eq(&key("a"));
@@ -175,7 +175,7 @@ fn the_key_of_a_step_is_the_same_for_ever() {
 }
 
 #[test]
-fn a_wait_is_over_in_its_own_time_whoever_wakes() {
+fn a_wait_finishes_on_time_on_any_executor() {
     given(&[wait("a", MINUTE)])
         .driven()
         .then(["run 1 started", "a started #1"])
@@ -190,7 +190,7 @@ fn a_wait_is_over_in_its_own_time_whoever_wakes() {
 }
 
 #[test]
-fn a_wait_that_came_due_while_everything_was_down_goes_on_once() {
+fn a_wait_that_became_due_during_an_outage_completes_once() {
     let world = given(&[wait("a", MINUTE), after("b", &["a"])])
         .driven()
         .at(DAY)
@@ -205,7 +205,7 @@ fn a_wait_that_came_due_while_everything_was_down_goes_on_once() {
 }
 
 #[test]
-fn a_wait_of_no_time_is_over_at_once() {
+fn a_zero_wait_completes_immediately() {
     given(&[wait("a", 0), step("b")]).driven().then([
         "run 1 started",
         "a started #1",
@@ -215,7 +215,7 @@ fn a_wait_of_no_time_is_over_at_once() {
 }
 
 #[test]
-fn a_wait_takes_its_time_however_its_number_is_written() {
+fn a_wait_duration_can_be_written_as_a_float() {
     let mut step = wait("a", 0);
     step["with"] = json!({ "ms": 1500.0 });
     given(&[step])
@@ -227,7 +227,7 @@ fn a_wait_takes_its_time_however_its_number_is_written() {
 }
 
 #[test]
-fn a_step_without_a_verdict_ends_the_run() {
+fn a_step_without_a_verdict_fails_the_run() {
     let mut world = World::empty();
     let honest = given(&[step("a"), step("b")]).judged();
     for recorded in &honest.log {
@@ -257,7 +257,7 @@ fn a_wait_is_cancelled_with_its_run() {
 }
 
 #[test]
-fn how_long_to_wait_may_come_from_an_output() {
+fn a_wait_duration_can_come_from_an_output() {
     let mut later = wait("b", 0);
     later["with"] = json!({ "ms": { "$from": "/steps/a/output/value" } });
     let world = given(&[step("a"), later]).driven();
@@ -279,7 +279,7 @@ fn how_long_to_wait_may_come_from_an_output() {
 }
 
 #[test]
-fn inputs_that_are_not_in_the_output_end_the_run() {
+fn a_binding_to_a_missing_output_fails_the_run() {
     let mut lost = bound("b", "a");
     lost["with"] = json!({ "value": { "$from": "/steps/a/output/nothing" } });
     let world = given(&[step("a"), lost])
@@ -296,9 +296,9 @@ fn output_of_a(value: &serde_json::Value) -> Input {
     Input::Result("a".parse().unwrap(), 1, output)
 }
 
-/// Readers of events and of JSON accept only this depth, and each step could add to it.
+/// Event and JSON parsers accept only this depth, and each step could increase it.
 #[test]
-fn inputs_that_are_too_deep_end_the_run() {
+fn inputs_nested_too_deeply_fail_the_run() {
     let nested = |levels: usize| (0..levels).fold(json!(1), |inner, _| json!([inner]));
     let given = || given(&[step("a"), bound("b", "a")]).driven();
     given()
@@ -309,12 +309,12 @@ fn inputs_that_are_too_deep_end_the_run() {
         .when(output_of_a(&nested(120)))
         .when_woken(1)
         .then(["failed: STEP_FAILED"]);
-    assert!(stop_message(&world).contains("in each other"));
+    assert!(stop_message(&world).contains("the resolved inputs are nested more than"));
 }
 
-/// The output is small as JSON, but takes much memory.
+/// The output is small as JSON, but large in memory.
 #[test]
-fn what_takes_much_memory_ends_the_run_before_all_is_proposed() {
+fn exceeding_the_memory_limit_fails_the_run_before_all_steps_are_proposed() {
     let heavy = json!(vec![json!({ "": [] }); 120_000]);
     let followers = ["b", "c", "d", "e", "f", "g", "h"];
     let mut steps = vec![step("a")];
@@ -335,7 +335,7 @@ fn what_takes_much_memory_ends_the_run_before_all_is_proposed() {
 }
 
 #[test]
-fn inputs_that_do_not_fit_the_action_end_the_run() {
+fn inputs_that_do_not_match_the_action_schema_fail_the_run() {
     let mut refund = step("b");
     refund["uses"] = json!("ops/refund");
     refund["with"] = json!({ "order": "1", "minor": { "$from": "/steps/a/output/minor" } });
@@ -356,7 +356,7 @@ fn inputs_that_do_not_fit_the_action_end_the_run() {
 }
 
 #[test]
-fn a_secret_beside_an_output_is_left_to_the_worker() {
+fn a_secret_next_to_an_output_binding_is_left_for_the_worker_to_resolve() {
     let mut refund = step("b");
     refund["uses"] = json!("ops/refund");
     refund["with"] = json!({
@@ -377,7 +377,7 @@ fn a_secret_beside_an_output_is_left_to_the_worker() {
 }
 
 #[test]
-fn an_output_cannot_name_a_secret() {
+fn an_output_cannot_reference_a_secret() {
     let world = given(&[step("a"), bound("b", "a")])
         .driven()
         .when(Input::Result(
@@ -418,7 +418,7 @@ fn other_dollar_fields_of_an_output_are_data() {
 }
 
 #[test]
-fn a_late_success_of_an_earlier_attempt_spares_the_next_one() {
+fn a_late_success_of_an_earlier_attempt_cancels_the_retry() {
     given(&[super::kit::tried("a", 3)])
         .driven()
         .when_failed("a")
@@ -443,7 +443,7 @@ fn stop_message(world: &World) -> String {
 }
 
 #[test]
-fn an_output_that_is_bound_a_thousand_times_ends_the_run_before_it_is_built() {
+fn an_output_bound_a_thousand_times_fails_the_run_before_the_inputs_are_built() {
     let mut many = bound("b", "a");
     let binding = json!({ "$from": "/steps/a/output/value" });
     many["with"] = json!({ "values": vec![binding; 1000] });
@@ -460,7 +460,7 @@ fn an_output_that_is_bound_a_thousand_times_ends_the_run_before_it_is_built() {
         .then(["failed: STEP_FAILED"]);
     let message = stop_message(&world);
     assert!(
-        message.contains("/values/61: with it the inputs would have more than"),
+        message.contains("/values/61: with this value, the inputs would exceed"),
         "{message}"
     );
     assert!(message.len() < 1000, "{message}");

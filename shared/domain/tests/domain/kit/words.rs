@@ -1,4 +1,4 @@
-//! Events in a few words, so that a test reads as what happened.
+//! Short descriptions of events, so that a test reads as a sequence of what happened.
 
 use contracts::{
     event::Event,
