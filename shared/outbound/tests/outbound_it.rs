@@ -1,4 +1,4 @@
-//! Outbound clients against servers on loopback.
+//! Tests of outbound clients against loopback servers.
 #![allow(
     clippy::unwrap_used,
     clippy::indexing_slicing,

@@ -27,7 +27,7 @@ use worker::{
     wire::{InvalidReply, Reply},
 };
 
-/// A worker's user may only subscribe to its skills and answer. `other` may do everything.
+/// Broker users. `worker` can only subscribe to its skills and reply. `other` has all permissions.
 const USERS: &str = r#"
 authorization {
   users: [
@@ -43,9 +43,9 @@ authorization {
 struct Stage {
     server: NatsServer,
     caller: Client,
-    /// Calls that have begun.
+    /// Calls that have started.
     begun: mpsc::UnboundedReceiver<Call>,
-    /// Each permit lets one call end.
+    /// Each permit allows one call to finish.
     gate: Arc<Semaphore>,
     acts: Arc<AtomicUsize>,
     stop: Option<oneshot::Sender<()>>,
@@ -107,7 +107,7 @@ impl Stage {
         stage
     }
 
-    /// Connects as another user, who may do everything.
+    /// Connects as `other`, which has all permissions.
     async fn other(&self) -> Client {
         ConnectOptions::with_user_and_password("other".into(), "secret".into())
             .connect(self.server.url())
@@ -115,8 +115,7 @@ impl Stage {
             .unwrap()
     }
 
-    /// Returns once the worker answers. Until then, the broker reports at once that nobody serves the
-    /// subject.
+    /// Waits until the worker replies. Until then, the broker immediately reports that there are no responders.
     async fn is_serving(&mut self) {
         loop {
             match self
@@ -147,7 +146,7 @@ impl Stage {
         })
     }
 
-    /// Repeats a call until the worker has recorded the end of the earlier one.
+    /// Repeats a call until the worker has recorded that the earlier one finished.
     async fn call_again(&self, key: &str) -> Reply {
         loop {
             let reply = self.call(key, "read").await.unwrap();
@@ -196,7 +195,7 @@ fn busy() -> Reply {
 }
 
 #[tokio::test]
-async fn a_call_arrives_whole_and_is_answered() {
+async fn a_call_arrives_intact_and_gets_a_reply() {
     let mut stage = Stage::set(Limits::default()).await;
     stage.let_end(1);
     assert_eq!(stage.call("k", "read").await.unwrap(), output(1));
@@ -205,7 +204,7 @@ async fn a_call_arrives_whole_and_is_answered() {
 }
 
 #[tokio::test]
-async fn a_repeat_after_a_success_gets_the_same_answer_without_an_act() {
+async fn a_duplicate_of_a_successful_call_gets_the_cached_reply() {
     let stage = Stage::set(Limits::default()).await;
     stage.let_end(2);
     assert_eq!(stage.call("k", "read").await.unwrap(), output(1));
@@ -216,7 +215,7 @@ async fn a_repeat_after_a_success_gets_the_same_answer_without_an_act() {
 }
 
 #[tokio::test]
-async fn a_repeat_meanwhile_is_told_that_the_first_is_in_progress() {
+async fn a_duplicate_of_a_running_call_gets_in_progress() {
     let mut stage = Stage::set(Limits::default()).await;
     let first = stage.call("k", "read");
     stage.begun.recv().await.unwrap();
@@ -230,7 +229,7 @@ async fn a_repeat_meanwhile_is_told_that_the_first_is_in_progress() {
 }
 
 #[tokio::test]
-async fn a_failure_is_never_answered_from_memory() {
+async fn a_failure_is_never_cached() {
     let stage = Stage::set(Limits::default()).await;
     stage.let_end(2);
     assert_eq!(stage.call("k", "fail").await.unwrap(), busy());
@@ -238,9 +237,9 @@ async fn a_failure_is_never_answered_from_memory() {
     stage.done().await;
 }
 
-/// The caller has already decided that the effect is unknown, so the effect must not begin now.
+/// The caller has already recorded the outcome as unknown, so the action must not start now.
 #[tokio::test]
-async fn a_call_that_comes_after_its_deadline_is_not_begun() {
+async fn a_call_that_arrives_after_its_deadline_is_not_started() {
     let stage = Stage::set(Limits::default()).await;
     stage.let_end(1);
     let late = Call {
@@ -248,14 +247,14 @@ async fn a_call_that_comes_after_its_deadline_is_not_begun() {
         ..call("k", "read")
     };
     let unanswered = stage.send(late.headers(), serde_json::to_value(&late).unwrap());
-    // The same call with a valid deadline comes after the late one in the subscription.
+    // The same call with a valid deadline is queued behind the late one in the subscription.
     assert_eq!(stage.call("k", "read").await.unwrap(), output(1));
     assert!(!unanswered.is_finished());
     stage.done().await;
 }
 
 #[tokio::test]
-async fn eight_calls_are_at_work_at_once_and_no_more_than_the_limit() {
+async fn calls_run_concurrently_up_to_the_limit() {
     let limits = Limits {
         calls_max: 8,
         ..Limits::default()
@@ -267,7 +266,7 @@ async fn eight_calls_are_at_work_at_once_and_no_more_than_the_limit() {
     for _ in 0..8 {
         stage.begun.recv().await.unwrap();
     }
-    // The refused call needs no free place, but it waits behind the others and is not read yet.
+    // The remaining calls wait in the subscription and have not been read yet.
     assert!(stage.begun.try_recv().is_err());
     assert_eq!(stage.acts.load(Ordering::SeqCst), 8);
     stage.let_end(12);
@@ -278,7 +277,7 @@ async fn eight_calls_are_at_work_at_once_and_no_more_than_the_limit() {
 }
 
 #[tokio::test]
-async fn the_oldest_answers_are_forgotten_first() {
+async fn the_oldest_cached_replies_are_evicted_first() {
     let limits = Limits {
         answers_max: 2,
         ..Limits::default()
@@ -295,7 +294,7 @@ async fn the_oldest_answers_are_forgotten_first() {
 }
 
 #[tokio::test]
-async fn answers_are_bounded_by_their_bytes_too() {
+async fn the_reply_cache_is_also_limited_by_size() {
     let limits = Limits {
         answers_bytes_max: 25,
         ..Limits::default()
@@ -309,7 +308,7 @@ async fn answers_are_bounded_by_their_bytes_too() {
 }
 
 #[tokio::test]
-async fn a_handler_that_panics_answers_nothing_and_its_key_is_free_again() {
+async fn a_panicking_handler_sends_no_reply_and_releases_its_key() {
     let mut stage = Stage::set(Limits::default()).await;
     let broken = stage.call("k", "panic");
     stage.begun.recv().await.unwrap();
@@ -321,7 +320,7 @@ async fn a_handler_that_panics_answers_nothing_and_its_key_is_free_again() {
 }
 
 #[tokio::test]
-async fn what_is_no_call_of_this_skill_is_refused() {
+async fn an_invalid_call_is_rejected() {
     let stage = Stage::set(Limits::default()).await;
     let good = call("k", "read");
     let body = serde_json::to_value(&good).unwrap();
@@ -335,7 +334,7 @@ async fn what_is_no_call_of_this_skill_is_refused() {
         (other_key.headers(), body),
     ] {
         let Reply::Error(failure) = stage.send(headers, body).await.unwrap() else {
-            panic!("a call of another skill was taken");
+            panic!("an invalid call was accepted");
         };
         assert_eq!(failure.code, "INVALID_REQUEST");
         assert!(!failure.retryable);
@@ -344,7 +343,7 @@ async fn what_is_no_call_of_this_skill_is_refused() {
     stage.done().await;
 }
 
-/// Sends the broker a request that must succeed.
+/// Sends a request to the broker and asserts that it succeeds.
 async fn ask(client: &Client, subject: &str, body: Value) {
     let answer = client
         .request(subject.to_owned(), body.to_string().into())
@@ -355,7 +354,7 @@ async fn ask(client: &Client, subject: &str, body: Value) {
 }
 
 #[tokio::test]
-async fn what_a_push_consumer_delivers_to_its_subject_is_not_acted_on() {
+async fn a_message_delivered_by_a_push_consumer_is_ignored() {
     let stage = Stage::set(Limits::default()).await;
     let other = stage.other().await;
     let stored = json!({ "name": "LOG", "subjects": ["log.>"] });
@@ -382,7 +381,7 @@ async fn what_a_push_consumer_delivers_to_its_subject_is_not_acted_on() {
 }
 
 #[tokio::test]
-async fn who_wants_the_answer_elsewhere_is_not_the_executor() {
+async fn a_call_with_a_reply_subject_outside_the_executors_inbox_is_ignored() {
     let stage = Stage::set(Limits::default()).await;
     let other = stage.other().await;
     let forged = serde_json::to_vec(&call("forged", "read")).unwrap();
@@ -400,7 +399,7 @@ async fn who_wants_the_answer_elsewhere_is_not_the_executor() {
 }
 
 #[tokio::test]
-async fn another_caller_is_taken_where_the_worker_is_told_so() {
+async fn a_worker_can_be_configured_to_accept_another_caller() {
     let stage = Stage::set(Limits::default()).await;
     let other = stage.other().await;
     let worker = Worker::connect(&stage.server.url(), "worker", "secret", Limits::default())
@@ -417,7 +416,7 @@ async fn another_caller_is_taken_where_the_worker_is_told_so() {
     });
     let body = serde_json::to_vec(&call("k", "read")).unwrap();
     let answer = loop {
-        // Until the worker serves, the broker reports at once that nobody does.
+        // Until the worker has subscribed, the broker immediately reports that there are no responders.
         let asked = other.request("cp.skill.demo.mail", body.clone().into());
         match asked.await {
             Ok(answer) => break answer,
@@ -434,7 +433,7 @@ async fn another_caller_is_taken_where_the_worker_is_told_so() {
 }
 
 #[tokio::test]
-async fn a_stopping_worker_answers_what_it_has_begun() {
+async fn a_stopping_worker_finishes_the_calls_it_has_started() {
     let mut stage = Stage::set(Limits::default()).await;
     let first = stage.call("k", "read");
     stage.begun.recv().await.unwrap();
@@ -446,7 +445,7 @@ async fn a_stopping_worker_answers_what_it_has_begun() {
         .caller
         .request("cp.skill.demo.orders", "{}".into())
         .await;
-    assert!(late.is_err(), "nobody serves any more");
+    assert!(late.is_err(), "a stopped worker must not reply");
 }
 
 #[tokio::test]
@@ -477,26 +476,26 @@ async fn two_workers_share_the_calls_of_a_skill() {
     serving.await.unwrap().unwrap();
     assert!(
         stage.acts.load(Ordering::SeqCst) < sent,
-        "no call is delivered to both"
+        "a call must not be delivered to both workers"
     );
     stage.done().await;
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_said_with_what_to_check() {
+async fn the_error_for_a_wrong_password_suggests_what_to_check() {
     let stage = Stage::set(Limits::default()).await;
     let refused = Worker::connect(&stage.server.url(), "worker", "wrong", Limits::default()).await;
     assert!(
         refused
             .unwrap_err()
             .to_string()
-            .contains("as `worker`; check")
+            .contains("as `worker`: check")
     );
     stage.done().await;
 }
 
 #[test]
-fn only_the_four_answers_are_answers() {
+fn only_the_four_kinds_of_reply_are_valid() {
     for (text, expected) in [
         (r#"{"output":null}"#, Reply::Output(Value::Null)),
         (

@@ -1,4 +1,4 @@
-//! Metrics and spans of callers that were refused.
+//! Metrics and spans for rejected callers.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -105,13 +105,13 @@ impl World {
         self.routes.clone().oneshot(request).await.unwrap().status()
     }
 
-    /// The number of exported spans, after the exporter has finished.
+    /// Waits for the exporter to finish and returns the number of exported spans.
     async fn spans(self) -> usize {
         self.host.tracer.as_ref().unwrap().finish().await;
         self.collector.spans().len()
     }
 
-    /// The metrics of requests, without zeros.
+    /// Returns the request metrics that are not zero.
     fn counted(&self) -> Vec<String> {
         let journal = Arc::clone(&self.host.journal);
         let text = self.host.metrics.text(true, journal.as_ref());
@@ -128,7 +128,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn who_is_not_let_in_leaves_a_count_and_no_span() {
+async fn a_rejected_caller_is_counted_but_not_traced() {
     let world = world().await;
     let own = own_token();
     let refused = [
@@ -151,7 +151,7 @@ async fn who_is_not_let_in_leaves_a_count_and_no_span() {
 }
 
 #[tokio::test]
-async fn who_is_let_in_is_told_until_it_asks_too_much() {
+async fn an_authenticated_caller_is_traced_until_it_is_rate_limited() {
     let world = world().await;
     let own = own_token();
     assert_eq!(world.ask("/v1/executions", Some(&own)).await, 200);

@@ -1,4 +1,4 @@
-//! The classification of addresses.
+//! Classification of IP addresses as public or private.
 
 use outbound::address::is_public;
 

@@ -1,4 +1,4 @@
-//! The proxy variables, and the private-address guard with and without them.
+//! Proxy environment variables, and the private-address check with and without a proxy.
 
 use outbound::{Options, SetupError, Tls, address::Private, cause, proxy::Proxies};
 use reqwest::Url;
@@ -72,7 +72,7 @@ async fn a_request_goes_to_the_proxy_with_its_credentials() {
 }
 
 #[tokio::test]
-async fn a_proxy_that_denies_the_tunnel_is_named() {
+async fn the_error_identifies_a_proxy_that_denies_the_tunnel() {
     let proxy = Server::start(|_, _| (407, json!({}))).await;
     let address = proxy.url.replace("//", "//user:hunter2@");
     let url: Url = "https://api.invalid/?key=hunter2".parse().unwrap();
@@ -91,7 +91,7 @@ async fn a_proxy_that_denies_the_tunnel_is_named() {
 }
 
 #[tokio::test]
-async fn the_guard_applies_when_a_proxy_is_set() {
+async fn the_private_address_check_applies_when_a_proxy_is_set() {
     let server = Server::start(|_, _| (200, json!({}))).await;
     let guarded = options(&server.url, false);
     for url in [server.url.as_str(), "http://[::1]/", "http://2130706433/"] {

@@ -40,7 +40,7 @@ fn a_secret_is_masked_in_each_encoding() {
 }
 
 #[test]
-fn overlapping_secrets_leave_no_fragment_and_short_values_stay() {
+fn overlapping_secrets_are_fully_masked_and_short_values_are_not_masked() {
     let secrets = secrets(&["abcdefgh", "efghijkl", "eu"]);
     assert_eq!(secrets.mask("eu abcdefghijkl"), "eu [REDACTED]");
     assert_eq!(*secrets.mask_bytes(b"\xffabcdefgh"), *b"\xff[REDACTED]");

@@ -43,7 +43,7 @@ async fn serve(config: ServerConfig) -> Url {
 }
 
 #[tokio::test]
-async fn mutual_tls_works_and_each_mistake_is_explained() {
+async fn mutual_tls_works_and_each_misconfiguration_is_explained() {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let (ca, key) = (authority("ours"), KeyPair::generate().unwrap());
     let params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
