@@ -1,5 +1,5 @@
-//! Planner, verifier and executor as processes on a real broker. The tests follow executions from
-//! intent to end, and kill the processes at every stage.
+//! Tests of the planner, verifier and executor as processes on a real broker. They follow executions from intent to
+//! completion, and kill the processes at every stage.
 
 #![allow(
     clippy::unwrap_used,

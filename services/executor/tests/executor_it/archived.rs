@@ -1,5 +1,5 @@
-//! A process is suspended while the history that it knows is archived and purged. The guard of its
-//! next append would pass again, so it must append nothing.
+//! A process is suspended while the history that it has loaded is archived and purged. The optimistic concurrency
+//! check of its next append would then pass, so it must not append anything.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -33,8 +33,7 @@ use super::world::{World, intent, names as names_of, trusting, workspace};
 
 const WINDOW: u64 = 16;
 
-/// The minimum age for archiving. It is longer than any decision takes without a pause, even on a
-/// busy machine.
+/// The minimum age for archiving. It is longer than any uninterrupted decision takes, even on a busy machine.
 const LIVE_AGE: &str = "20s";
 
 fn settings() -> Vec<(&'static str, &'static str)> {
@@ -92,8 +91,8 @@ impl Running {
         self.world.submit(&intent(&say)).await
     }
 
-    /// Starts a second process of the `stopped` one's service, which finishes the execution. Then
-    /// the whole history is archived and purged, and the stopped process continues.
+    /// Starts a second process of the same service, which finishes the execution. Then archives and purges the
+    /// whole history, and resumes the `stopped` process.
     async fn goes_on_when_all_is_archived(
         mut self,
         service: Service,
@@ -119,7 +118,7 @@ impl Running {
         let before = journal.last_sequence(last.stream).await.unwrap();
         assert!(stopped.is_running());
         stopped.resume();
-        // The process answers its remaining messages before it ends.
+        // The process handles its remaining messages before it exits.
         let other = self.submit().await;
         self.world.finished(other).await;
         stopped.term();
@@ -137,7 +136,7 @@ impl Running {
 /// Suspends a process after its decision, right before its append.
 async fn stands_still_before_it_appends(service: Service) {
     let mut running = Running::new().await;
-    // The usual process is removed, so that the one with the failpoint makes the decision.
+    // Kill the regular process so that the one with the failpoint makes the decision.
     running.processes.remove(&service).unwrap().kill9().await;
     let armed = running.world.failpoint("before-append");
     let mut stopping = settings();
@@ -149,24 +148,24 @@ async fn stands_still_before_it_appends(service: Service) {
     stopping.push(("CONTROL_PLANE_FAILPOINT_STOPS", "on"));
     let stopped = running.world.spawn_with(service, "stopped", &stopping);
     let id = running.submit().await;
-    stopped.line("stands still").await;
+    stopped.line("suspended at failpoint").await;
     running
         .goes_on_when_all_is_archived(service, stopped, id)
         .await;
 }
 
 #[tokio::test]
-async fn a_planner_that_stood_still_plans_nothing_of_what_is_archived() {
+async fn resumed_planner_appends_nothing_to_an_archived_execution() {
     stands_still_before_it_appends(Service::Planner).await;
 }
 
 #[tokio::test]
-async fn a_verifier_that_stood_still_judges_nothing_of_what_is_archived() {
+async fn resumed_verifier_appends_nothing_to_an_archived_execution() {
     stands_still_before_it_appends(Service::Verifier).await;
 }
 
 #[tokio::test]
-async fn an_executor_that_stood_still_starts_nothing_of_what_is_archived() {
+async fn resumed_executor_appends_nothing_to_an_archived_execution() {
     stands_still_before_it_appends(Service::Executor).await;
 }
 
@@ -180,7 +179,7 @@ fn planner(journal: &Arc<dyn Journal>) -> Host {
     )
 }
 
-/// The first event of an execution, `intent.received`.
+/// Builds the first event of an execution, `intent.received`.
 fn received(aggregate: &AggregateId, at: Timestamp) -> (Envelope, Recorded) {
     let say = json!([{ "id": "say", "uses": "core.echo/echo", "with": {} }]);
     let id = aggregate.execution_id().unwrap();
@@ -190,9 +189,9 @@ fn received(aggregate: &AggregateId, at: Timestamp) -> (Envelope, Recorded) {
     seal(aggregate, None, event, Service::Intake, &cause, at).unwrap()
 }
 
-/// An event that followed a lost one would stand in the log without its predecessor.
+/// An event appended after a lost one would be in the log without its predecessor.
 #[tokio::test]
-async fn an_event_that_came_by_a_lost_connection_may_be_gone() {
+async fn event_delivered_over_a_lost_connection_is_not_trusted() {
     for lost in [false, true] {
         let memory = MemoryJournal::new(StreamCount::ONE, System.now());
         let journal: Arc<dyn Journal> = Arc::new(memory.clone());
@@ -219,14 +218,13 @@ async fn an_event_that_came_by_a_lost_connection_may_be_gone() {
             |_| Vec::new(),
         );
         settled.await.unwrap();
-        // A process that did not notice the loss continues.
+        // A process that did not detect the loss continues.
         let appended = journal.last_sequence(position.stream).await.unwrap();
         assert_eq!(appended == 0, lost);
     }
 }
 
-/// Delivers an event again after everything was archived. The arguments are the ages of the
-/// delivery and of the event.
+/// Redelivers an event after its history was archived. The arguments are the ages of the delivery and of the event.
 async fn delivered_late(received_ago: Duration, stored_ago_ms: i64) {
     let now = System.now();
     let stored_at = Timestamp::from_millis(now.as_millis() - stored_ago_ms);
@@ -270,12 +268,12 @@ async fn delivered_late(received_ago: Duration, stored_ago_ms: i64) {
 
 /// The first event counts as an execution's whole history only if it was stored and delivered recently.
 #[tokio::test]
-async fn an_intent_that_waited_in_a_planner_is_not_planned_again() {
+async fn intent_delayed_inside_the_planner_is_not_planned_again() {
     delivered_late(Duration::from_mins(5), 0).await;
 }
 
 #[tokio::test]
-async fn an_intent_that_waited_before_a_planner_is_not_planned_again() {
+async fn intent_delayed_before_delivery_is_not_planned_again() {
     let minutes = Duration::from_mins(11).as_millis();
     delivered_late(Duration::ZERO, i64::try_from(minutes).unwrap()).await;
 }

@@ -1,4 +1,4 @@
-//! Requests that must get in between the steps of an execution that never pauses.
+//! Commands that must be accepted between the steps of a continuously busy execution.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use super::{
 
 const STEPS: usize = 150;
 
-/// Many short steps, each of which needs the one before it.
+/// Returns a chain of many short steps, each depending on the previous one.
 fn quick_steps() -> Value {
     let step = |number: usize| {
         let needs: Vec<String> = (number > 0)
@@ -27,7 +27,7 @@ fn quick_steps() -> Value {
 }
 
 #[tokio::test]
-async fn a_cancel_gets_in_between_quick_steps_and_none_starts_after_it() {
+async fn cancel_is_accepted_between_quick_steps_and_no_step_starts_after_it() {
     let (world, _services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
     let _worker = Worker::serve(&world.journal, Duration::ZERO).await;
@@ -45,7 +45,10 @@ async fn a_cancel_gets_in_between_quick_steps_and_none_starts_after_it() {
         events.iter().filter(|it| is_start(&it.event)).count()
     };
     assert_eq!(starts(after), 0, "{:#?}", names(after));
-    assert!(starts(before) < STEPS, "it came after the last step");
+    assert!(
+        starts(before) < STEPS,
+        "the cancel arrived after the last step"
+    );
     assert_eq!(
         names(&history).last().unwrap(),
         "execution.failed CANCELLED"
@@ -53,7 +56,7 @@ async fn a_cancel_gets_in_between_quick_steps_and_none_starts_after_it() {
 }
 
 #[tokio::test]
-async fn eighty_votes_at_once_all_count_while_what_they_let_go_runs() {
+async fn eighty_concurrent_votes_all_count_while_approved_steps_run() {
     const VOTES: usize = 80;
     let (world, _services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;

@@ -25,7 +25,7 @@ fn two_steps() -> Value {
 }
 
 #[tokio::test]
-async fn a_paused_run_starts_nothing_until_it_goes_on_also_through_the_death_of_its_executor() {
+async fn paused_run_starts_nothing_until_resumed_even_after_an_executor_crash() {
     let (world, services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
     let worker = Worker::serve(&world.journal, Duration::from_millis(700)).await;
@@ -41,11 +41,11 @@ async fn a_paused_run_starts_nothing_until_it_goes_on_also_through_the_death_of_
         ask(&door, "execution.pause", id, "pausedBy").await.1["pausedAt"],
         paused["pausedAt"]
     );
-    // The running step still ends.
+    // The running step still finishes.
     world.until(id, EventName::StepCompleted).await;
     services.executor.kill9().await;
     let _another = world.spawn(contracts::event::Service::Executor, "executor-2");
-    // The new executor finds the paused run and leaves it at rest. A second execution shows that it works.
+    // The new executor leaves the paused run alone. A second execution shows that the executor is working.
     let other = world.submit(&intent(&two_steps())).await;
     world.finished(other).await;
     let state = Execution::fold(&world.history(id).await);
@@ -71,10 +71,10 @@ async fn a_paused_run_starts_nothing_until_it_goes_on_also_through_the_death_of_
 }
 
 #[tokio::test]
-async fn a_failed_run_goes_on_from_what_it_had_not_done() {
+async fn retry_continues_a_failed_run_without_repeating_completed_steps() {
     let (world, _services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
-    // The worker is still busy with the first call when the step's time is over.
+    // The worker is still busy with the first call when the step times out.
     let worker = Worker::serve_busy(&world.journal, Duration::ZERO, 1).await;
     let id = world
         .submit(&intent(&json!([
@@ -105,7 +105,7 @@ async fn a_failed_run_goes_on_from_what_it_had_not_done() {
 }
 
 #[tokio::test]
-async fn an_executor_that_stops_finishes_what_nobody_may_repeat() {
+async fn executor_finishes_non_repeatable_calls_before_shutting_down() {
     let (world, services) = World::running(1).await;
     let worker = Worker::serve(&world.journal, Duration::from_millis(1500)).await;
     let steps = json!([{ "id": "post", "uses": "test.shop/post", "with": {} }]);

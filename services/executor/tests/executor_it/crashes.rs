@@ -17,7 +17,7 @@ fn settings(pairs: &[(String, String)]) -> Vec<(&str, &str)> {
         .collect()
 }
 
-/// The result of an execution whose service was killed on the way.
+/// The result of an execution during which a service was killed.
 struct Survived {
     names: Vec<String>,
     /// The number of calls for each key.
@@ -36,7 +36,7 @@ impl Survived {
             .contains(&"execution.step.started first #2 takeover".to_owned())
     }
 
-    /// Returns `true` if a message was delivered again that the killed process had not acknowledged.
+    /// Returns `true` if a message that the killed process had not acknowledged was redelivered.
     fn was_redelivered(&self) -> bool {
         self.said.iter().any(|line| {
             line.contains("woken") && line.contains("delivered=") && !line.contains("delivered=1")
@@ -50,7 +50,7 @@ impl Survived {
     }
 }
 
-/// Runs one execution. Its `service` is killed at `failpoint` and started again.
+/// Runs one execution, killing `service` at `failpoint` and then restarting it.
 async fn killed_at(service: Service, failpoint: &str) -> Survived {
     killed_with_wait(service, failpoint, 2500).await
 }
@@ -82,7 +82,7 @@ async fn killed_with_wait(service: Service, failpoint: &str, wait_ms: u64) -> Su
     let status = doomed.wait(Duration::from_mins(1)).await;
     assert!(
         !status.success() && world.mark(failpoint).exists(),
-        "it was not killed there: {status}; the binaries need `--features failpoints`"
+        "the process was not killed at the failpoint: {status}; the binaries need `--features failpoints`"
     );
     let again = world.spawn(service, "again");
     let names = names(&world.finished(id).await);
@@ -120,13 +120,13 @@ async fn the_executor_dies_before_a_dispatch() {
 async fn the_executor_dies_after_a_dispatch() {
     let survived = killed_at(Service::Executor, "after-dispatch").await;
     assert!(survived.took_over(), "{:#?}", survived.names);
-    // The effect happened but its end was not stored, so the same key is called again.
+    // The effect happened but its result was not stored, so the call is repeated with the same key.
     assert_eq!(survived.counts.len(), 2);
     assert_eq!(survived.calls(), 3);
 }
 
 #[tokio::test]
-async fn the_executor_dies_before_an_end_is_stored() {
+async fn the_executor_dies_before_a_result_is_stored() {
     let survived = killed_at(Service::Executor, "before-end-stored").await;
     assert!(survived.took_over(), "{:#?}", survived.names);
     assert_eq!(survived.counts.len(), 2);
@@ -134,7 +134,7 @@ async fn the_executor_dies_before_an_end_is_stored() {
 }
 
 #[tokio::test]
-async fn the_executor_dies_after_an_end_is_stored() {
+async fn the_executor_dies_after_a_result_is_stored() {
     let survived = killed_at(Service::Executor, "after-end-stored").await;
     assert!(survived.was_redelivered(), "{:#?}", survived.said);
     assert!(!survived.took_over(), "{:#?}", survived.names);
@@ -181,7 +181,7 @@ async fn the_verifier_dies_after_its_append() {
 }
 
 #[tokio::test]
-async fn a_wait_that_came_due_while_everything_was_down_goes_on_once() {
+async fn wait_that_elapsed_while_everything_was_down_completes_once() {
     let mut world = World::new(1).await;
     let services = world.services();
     world.activate(&trusting()).await;
@@ -235,7 +235,7 @@ async fn an_approval_that_expires_while_everything_is_down_ends_the_run_once() {
     );
 }
 
-/// A policy under which every step needs a person's approval within three seconds.
+/// Returns a policy under which every step requires approval within three seconds.
 fn expiring_soon() -> contracts::bundle::Bundle {
     let mut bundle = trusting();
     bundle.policies = [(
@@ -298,13 +298,9 @@ async fn three_hundred_executions_survive_kills_of_everything() {
         );
     }
     let counts = worker.counts();
-    assert_eq!(
-        counts.len(),
-        EXECUTIONS * 2,
-        "each step has a key of its own"
-    );
+    assert_eq!(counts.len(), EXECUTIONS * 2, "each step has its own key");
     let repeated: usize = counts.iter().map(|count| count - 1).sum();
-    println!("{repeated} calls beyond one per key");
+    println!("{repeated} duplicate calls");
 }
 
 /// The worker does not deduplicate. Without kills it receives each key only once, even with two executors.
@@ -336,10 +332,9 @@ async fn without_kills_each_key_is_called_once() {
     assert!(counts.iter().all(|count| *count == 1), "{counts:?}");
 }
 
-/// An executor is paused until another one has taken over. When it continues, it changes nothing
-/// that the other did.
+/// An executor is suspended until another has taken over. When it resumes, it does not alter the other's work.
 #[tokio::test]
-async fn a_paused_executor_comes_back_after_the_takeover() {
+async fn suspended_executor_resumes_safely_after_a_takeover() {
     let (world, services) = World::running(1).await;
     let worker = Worker::serve(&world.journal, Duration::from_secs(1)).await;
     let id = world
@@ -361,7 +356,7 @@ async fn a_paused_executor_comes_back_after_the_takeover() {
         names.contains(&"execution.step.started first #2 takeover".to_owned()),
         "{names:#?}"
     );
-    // Only the attempt that was running at the pause is called again.
+    // Only the attempt that was in flight during the suspension is repeated.
     assert_eq!(worker.counts().len(), 3);
     assert!(
         worker.counts().iter().sum::<usize>() <= 4,
@@ -372,7 +367,7 @@ async fn a_paused_executor_comes_back_after_the_takeover() {
 
 /// Three brokers are killed in turn under load. Leaders change, and every execution finishes.
 #[tokio::test]
-async fn on_three_brokers_executions_survive_the_kill_of_each() {
+async fn executions_survive_killing_each_of_three_brokers() {
     const EXECUTIONS: usize = 90;
     let mut world = World::on_three(4).await;
     let _services = [
@@ -409,10 +404,10 @@ async fn on_three_brokers_executions_survive_the_kill_of_each() {
     assert_eq!(worker.counts().len(), EXECUTIONS * 2);
 }
 
-/// A wait belongs to no process. If the process that started it is dead, a live one must still keep
-/// its wake-up.
+/// A wait is not owned by any process. If the process that started it has died, a live one must still keep its
+/// timer.
 #[tokio::test]
-async fn a_wait_that_a_dead_process_started_does_not_unsettle_who_takes_over() {
+async fn wait_started_by_a_dead_process_causes_no_extra_takeover() {
     let (world, services) = World::running(1).await;
     let worker = Worker::serve(&world.journal, Duration::from_secs(5)).await;
     let id = world

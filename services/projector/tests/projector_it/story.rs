@@ -1,4 +1,4 @@
-//! Histories as the deciders write them, without the services around them.
+//! Builds histories with the deciders directly, without the services around them.
 
 use std::{
     collections::BTreeSet,
@@ -52,7 +52,7 @@ pub fn actor(id: &str, grants: &[&str]) -> Actor {
     }
 }
 
-/// The writer of the log. Its clock advances by a millisecond with each event.
+/// Writes histories to the log. Its clock advances by one millisecond with each event.
 pub struct Story {
     pub journal: Arc<dyn Journal>,
     pub workspace: WorkspaceId,
@@ -76,7 +76,7 @@ impl Story {
         }
     }
 
-    /// Moves the clock from its time in the past to the time of the machine.
+    /// Advances the clock from its fixed past time to the system time.
     pub fn go_on_now(&self) {
         let now = System.now().as_millis();
         self.clock.store(now, Ordering::Relaxed);
@@ -146,7 +146,7 @@ impl Story {
         catalogue
     }
 
-    /// Requests the activation of a bundle, and answers the request.
+    /// Requests activation of a bundle, and appends the verifier's decision.
     pub async fn activate(&self, bundle: &Bundle) -> Digest {
         let aggregate = AggregateId::policy(self.workspace.clone());
         let by = actor("root", &["policy.activate"]);
@@ -184,7 +184,7 @@ impl Story {
         self.append(&aggregate, state.head, events).await;
     }
 
-    /// Places a hold, or lifts it if it is placed.
+    /// Places a hold, or lifts it if it is already in place.
     pub async fn turn_hold(&self, scope: &HoldScope) {
         let aggregate = AggregateId::hold(self.workspace.clone(), scope);
         let history = self.history(&aggregate).await;
@@ -197,14 +197,14 @@ impl Story {
         self.append(&aggregate, state.head, events).await;
     }
 
-    /// Creates an execution that is only received.
+    /// Creates an execution and leaves it in the `received` state.
     pub async fn received(&self, mode: Mode, steps: &Value) -> (ExecutionId, Positions) {
         self.received_as(&submission(Start::Auto, mode, steps))
             .await
     }
 
-    /// Creates an execution of `events` events. Its plan waits to be started, and was judged again and again.
-    /// The returned value can append the next two events.
+    /// Creates an execution with `events` events by repeatedly verifying a plan that awaits a manual start. The
+    /// returned value can append two more events at a time.
     pub async fn long(&self, events: u64) -> Long<'_> {
         let manual = submission(Start::Manual, Mode::Assist, &echo());
         let (id, _) = self.received_as(&manual).await;
@@ -238,7 +238,7 @@ impl Story {
         id
     }
 
-    /// Creates an execution, and takes it as far as it goes without a person.
+    /// Creates an execution, and advances it until it finishes or needs a user's action.
     pub async fn submitted(&self, mode: Mode, steps: &Value) -> ExecutionId {
         let (id, _) = self.received(mode, steps).await;
         while self.goes_on(id).await {}
@@ -291,8 +291,8 @@ impl Story {
         at.map(Positions::from).unwrap_or_default()
     }
 
-    /// Appends the next decision of planner, verifier or executor, or the result of a skill. Returns false if
-    /// nothing is left to do.
+    /// Appends the next decision of the planner, verifier or executor, or the result of a skill call. Returns
+    /// `false` if there is nothing left to do.
     pub async fn goes_on(&self, id: ExecutionId) -> bool {
         let catalogue = self.catalogue().await;
         let mut went_on = false;
@@ -332,7 +332,7 @@ pub struct Long<'a> {
 }
 
 impl Long<'_> {
-    /// Requests another verdict, and gives it.
+    /// Appends a verification request and its verdict.
     pub async fn goes_on(&mut self) -> Positions {
         let by = actor("sam", &["plan.verify"]);
         let known = self.state.known().unwrap();
@@ -402,7 +402,7 @@ fn next(judge: &Judge, state: &Execution, catalogue: &Catalogue, now: Timestamp)
     }
 }
 
-/// Returns the events of a finished skill call. The skill is an echo.
+/// Returns the events that complete the running step, as if its skill were an echo.
 fn done(state: &Execution, now: Timestamp) -> Vec<Event> {
     let Some(known) = state.known() else {
         return Vec::new();
@@ -437,7 +437,7 @@ pub fn echo() -> Value {
     json!([{ "id": "say", "uses": "core.echo/echo", "with": { "message": "hello" } }])
 }
 
-/// Two steps. The second one is judged again when the output of the first is known.
+/// Returns two steps. The second is reevaluated once the output of the first is known.
 pub fn chained() -> Value {
     json!([
         { "id": "say", "uses": "core.echo/echo", "with": { "message": "hello" } },

@@ -1,4 +1,4 @@
-//! `ETag`: a caller who already has an answer is not sent it again.
+//! `ETag`: a response that the caller already has is not sent again.
 
 use contracts::plan::Mode;
 use policy::shipped::default_bundle;
@@ -10,7 +10,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn who_has_an_answer_is_told_so_until_it_is_another_one() {
+async fn matching_etag_returns_304_until_the_response_changes() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
@@ -42,7 +42,7 @@ async fn who_has_an_answer_is_told_so_until_it_is_another_one() {
             assert!(again.bytes().await.unwrap().is_empty());
         }
     }
-    // An event elsewhere moves the position on, and changes no answer about this execution.
+    // An unrelated event advances the position without changing the response for this execution.
     let path = format!("/v1/execution.list?executionId={id}");
     let before = caller.revalidate(&path, "\"none\"").await;
     let tag = before.headers()["etag"].to_str().unwrap().to_owned();
@@ -60,9 +60,9 @@ async fn who_has_an_answer_is_told_so_until_it_is_another_one() {
     projector.stop().await;
 }
 
-/// The same answer over POST has the same tag, and is always sent.
+/// The same response over `POST` has the same tag, but its body is always sent.
 #[tokio::test]
-async fn what_was_posted_is_answered() {
+async fn post_ignores_if_none_match() {
     let world = World::new();
     let projector = world.projector().await;
     let got = projector

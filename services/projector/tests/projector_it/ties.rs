@@ -1,5 +1,5 @@
-//! Lists with many similar rows. Their pages add up to the whole list, with each row once, whatever is added
-//! meanwhile.
+//! Pagination of lists with many ties in the sort key. The pages contain each row exactly once, even while rows are
+//! added.
 
 use std::fmt::Write as _;
 
@@ -14,10 +14,10 @@ use super::world::{Caller, READER, World};
 const SEEDS: u64 = 6;
 const ROWS: usize = 40;
 
-/// The number of rows added while a list is read. All rows still fit into one answer.
+/// The number of rows added while a list is read. All rows still fit in one response.
 const COME: usize = 30;
 
-/// Random numbers (xorshift). A failure can be repeated with its seed.
+/// A xorshift random number generator. A failure can be reproduced from its seed.
 struct Numbers(u64);
 
 impl Numbers {
@@ -95,7 +95,7 @@ fn approval(numbers: &mut Numbers) -> String {
     )
 }
 
-/// A skill of the workspace and a shared one may be equal in all but their workspace.
+/// A workspace skill and a global skill may differ only in their workspace.
 fn skill(numbers: &mut Numbers) -> String {
     let workspace = numbers.one_of(&["acme", "global"]);
     let key = numbers.one_of(&["acme.a", "acme.b", "acme.c"]);
@@ -128,7 +128,7 @@ async fn insert(database: &mut SqliteConnection, list: &List, numbers: &mut Numb
         .unwrap();
 }
 
-/// Returns the rows of an answer, and the cursor for the next page.
+/// Returns the rows of a page and the cursor for the next one.
 async fn part(caller: &Caller, list: &List, query: &str) -> (Vec<String>, Option<String>) {
     let answer = caller.ok(&format!("{}{query}", list.path)).await;
     let items = answer["items"].as_array().unwrap();
@@ -137,7 +137,7 @@ async fn part(caller: &Caller, list: &List, query: &str) -> (Vec<String>, Option
 }
 
 #[tokio::test]
-async fn pages_hold_the_whole_list_each_row_once_however_much_is_alike() {
+async fn pages_contain_each_row_once_despite_ties() {
     let world = World::new();
     let projector = world.projector().await;
     let caller = projector.caller(READER);
@@ -148,10 +148,10 @@ async fn pages_hold_the_whole_list_each_row_once_however_much_is_alike() {
         let mut numbers = Numbers::of(seed);
         insert(&mut database, list, &mut numbers, ROWS).await;
         let (whole, none) = part(&caller, list, "limit=500").await;
-        assert_eq!(none, None, "{about}: the list is longer than one answer");
+        assert_eq!(none, None, "{about}: the list does not fit in one response");
         let limit = 1 + numbers.below(5);
 
-        // While nothing is added, the pages make up the same list.
+        // While nothing is added, the pages add up to the full list.
         let mut told = Vec::new();
         let mut query = format!("limit={limit}");
         loop {
@@ -162,7 +162,8 @@ async fn pages_hold_the_whole_list_each_row_once_however_much_is_alike() {
         }
         assert_eq!(told, whole, "{about}");
 
-        // New rows may be listed or not. The old ones must be, in their order, and no row may come twice.
+        // New rows may or may not be listed. Existing rows must all be listed in order, and no row may appear
+        // twice.
         let (mut told, mut came) = (Vec::new(), 0);
         let mut query = format!("limit={limit}");
         loop {
@@ -178,7 +179,7 @@ async fn pages_hold_the_whole_list_each_row_once_however_much_is_alike() {
         let mut once = told.clone();
         once.sort();
         once.dedup();
-        assert_eq!(once.len(), told.len(), "{about}: a row is told twice");
+        assert_eq!(once.len(), told.len(), "{about}: a row is listed twice");
         told.retain(|row| whole.contains(row));
         assert_eq!(told, whole, "{about}");
     }

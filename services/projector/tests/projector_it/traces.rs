@@ -1,4 +1,4 @@
-//! `trace.get`: everything that happened, except for data that the reader may not see.
+//! `trace.get`: the full history, except for data that the reader is not allowed to see.
 
 use contracts::plan::Mode;
 use policy::shipped::default_bundle;
@@ -11,7 +11,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn a_trace_tells_stage_status_and_actor_of_each_event() {
+async fn trace_reports_the_stage_status_and_actor_of_each_event() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;
@@ -62,7 +62,7 @@ async fn a_trace_tells_stage_status_and_actor_of_each_event() {
 }
 
 #[tokio::test]
-async fn a_part_of_a_trace_is_told_as_the_whole_is() {
+async fn filtered_or_paginated_trace_matches_the_full_trace() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &chained()).await;
@@ -114,7 +114,7 @@ async fn a_part_of_a_trace_is_told_as_the_whole_is() {
 }
 
 #[tokio::test]
-async fn payloads_are_shown_only_to_who_asks_and_may() {
+async fn payloads_are_returned_only_on_request_and_with_the_grant() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     let id = world.story.submitted(Mode::Assist, &echo()).await;

@@ -1,4 +1,4 @@
-//! Voters see what a step would do, and whether the same was done recently or waits too.
+//! Approvers see what a step would do, and whether an identical step ran recently or is also pending.
 
 use contracts::{ids::ExecutionId, plan::Mode};
 use serde_json::{Value, json};
@@ -36,7 +36,7 @@ fn alike(item: &Value) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
-async fn a_voter_sees_what_is_asked_and_what_is_alike() {
+async fn approver_sees_the_requested_action_and_identical_steps() {
     let world = World::new();
     world.story.go_on_now();
     world.story.activate(&trusting()).await;
@@ -82,7 +82,7 @@ async fn a_voter_sees_what_is_asked_and_what_is_alike() {
     assert_eq!(masked["amount"], item["amount"]);
     assert_eq!(masked["alike"], item["alike"]);
 
-    // A read model that is built anew, and then reads on, gives the same answers.
+    // A rebuilt read model returns the same results, including after further events.
     projector.stop().await;
     let projector = world
         .projector_at(&world.directory.path().join("again.db"))

@@ -1,4 +1,4 @@
-//! `approval.list` and its feed: the blocks on which a caller may vote, and changes to them.
+//! `approval.list` and its feed: the pending approvals that a caller can vote on, and changes to them.
 
 use contracts::plan::{Mode, Start};
 use domain::execution::intake::Submission;
@@ -42,7 +42,7 @@ async fn by(story: &Story, who: &str) -> String {
 }
 
 #[tokio::test]
-async fn someone_is_shown_what_his_vote_counts_for() {
+async fn list_shows_the_approvals_that_the_caller_can_vote_on() {
     let world = world().await;
     let by_sam = by(&world.story, "sam").await;
     let by_ann = by(&world.story, "ann").await;
@@ -66,7 +66,7 @@ async fn someone_is_shown_what_his_vote_counts_for() {
         executions(&list(&requester, &world, "").await),
         std::slice::from_ref(&by_ann)
     );
-    // A caller who may not vote sees nothing without `all`.
+    // A caller who cannot vote sees nothing without `all`.
     assert_eq!(list(&reader, &world, "").await["total"], 0);
     let all = list(&reader, &world, "&all=true").await;
     assert_eq!(executions(&all), [by_sam.clone(), by_ann.clone()]);
@@ -90,7 +90,7 @@ async fn someone_is_shown_what_his_vote_counts_for() {
     let stranger = projector.caller(STRANGER);
     assert_eq!(list(&stranger, &world, "&all=true").await["total"], 0);
     assert!(!executions(&all).contains(&done.to_string()));
-    // The list can be read in pages.
+    // The list is paginated.
     let first = list(&voter, &world, "&all=true&limit=1").await;
     let next = first["nextCursor"].as_str().unwrap();
     let second = list(&voter, &world, &format!("&all=true&limit=1&cursor={next}")).await;
@@ -100,15 +100,15 @@ async fn someone_is_shown_what_his_vote_counts_for() {
     );
     assert!(second.get("nextCursor").is_none());
 
-    // Nobody is asked for a vote twice.
+    // An approval is removed from the list once the caller has voted.
     world.story.approve(by_sam.parse().unwrap(), "say").await;
     assert_eq!(list(&voter, &world, "").await["total"], 0);
     projector.stop().await;
 }
 
-/// An expired block takes no vote, even if its expiry is not in the log yet.
+/// An expired block cannot be voted on, even if its expiry is not in the log yet.
 #[tokio::test]
-async fn what_has_expired_is_not_shown() {
+async fn expired_approvals_are_not_listed() {
     let world = World::new();
     world.story.activate(&default_bundle()).await;
     by(&world.story, "sam").await;
@@ -138,7 +138,7 @@ async fn feed(projector: &Projector, name: &'static str) -> super::world::Feed {
 }
 
 #[tokio::test]
-async fn a_feed_tells_when_that_changes() {
+async fn feed_reports_changes_to_the_callers_pending_approvals() {
     let world = world().await;
     let before = by(&world.story, "sam").await;
     let projector = world.projector().await;
@@ -146,7 +146,7 @@ async fn a_feed_tells_when_that_changes() {
     let mut of_voter = feed(&projector, VOTER).await;
     let mut of_requester = feed(&projector, REQUESTER).await;
     let told = |kind: &str, id: &String| (kind.to_owned(), id.clone());
-    // The test waits for each event in turn, because events of two executions have no common order.
+    // Wait for each event in turn, because events of different executions have no defined order.
     let by_sam = by(&world.story, "sam").await;
     assert_eq!(
         next(&mut of_voter).await,

@@ -1,4 +1,4 @@
-//! The projector in this process, and its callers.
+//! An in-process projector and its callers.
 
 use std::{
     collections::BTreeMap,
@@ -37,20 +37,20 @@ pub const AUDITOR: &str = "otto";
 pub const NOBODY: &str = "nora";
 pub const STRANGER: &str = "stan";
 
-/// A caller who may see payloads of traces, but not the traces.
+/// A caller with the grant for trace payloads, but not for traces.
 pub const ODD: &str = "olga";
 
-/// A caller who may vote, and one who makes requests and may vote on those of others.
+/// An approver, and a requester who can also vote on other users' requests.
 pub const VOTER: &str = "ann";
 pub const REQUESTER: &str = "sam";
 
-/// Callers that share the load in tests with many requests, so that none exceeds the limits of a principal.
+/// Callers that share the load in tests with many requests, so that none exceeds the per-principal limits.
 pub const CROWD: [&str; 8] = [
     "crowd-0", "crowd-1", "crowd-2", "crowd-3", "crowd-4", "crowd-5", "crowd-6", "crowd-7",
 ];
 
-/// The callers: one with everything but payloads, one with payloads too, one without grants, one with
-/// everything in another workspace, and some with a few grants.
+/// The callers: one that can read everything except payloads, one that can also read payloads, one without grants,
+/// one with every grant in another workspace, and several with a few grants.
 const CALLERS: [(&str, &str, &[&str]); 7] = [
     (VOTER, "acme", &["execution.read", "execution.approve"]),
     (REQUESTER, "acme", &["execution.read", "execution.approve"]),
@@ -87,7 +87,7 @@ const CALLERS: [(&str, &str, &[&str]); 7] = [
     ),
 ];
 
-/// The key that signs checkpoints, as a file in the directory of a world.
+/// The file name of the checkpoint signing key in a world's directory.
 const CHECKPOINT_KEY: &str = "checkpoints.pem";
 
 pub struct World {
@@ -112,7 +112,7 @@ impl World {
         world
     }
 
-    /// Creates a world without a signer for its log.
+    /// Creates a world without a checkpoint signing key.
     pub fn unsigned() -> Self {
         let journal =
             MemoryJournal::new(StreamCount::try_new(4).unwrap(), Timestamp::from_millis(0));
@@ -202,7 +202,7 @@ pub async fn start(
     })
 }
 
-/// Opens a listener with small send buffers, so that a reader that stops reading is soon noticed.
+/// Opens a listener with small send buffers, so that a stalled reader is detected quickly.
 fn listener() -> TcpListener {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_send_buffer_size(4096).unwrap();
@@ -210,7 +210,7 @@ fn listener() -> TcpListener {
     socket.listen(1024).unwrap()
 }
 
-/// Returns the token of a caller. Real tokens are random, and this one is derived from the name.
+/// Returns a caller's token. Real tokens are random, but this one is derived from the name.
 pub fn token_of(name: &str) -> String {
     token(*contracts::canonical::Digest::of(name.as_bytes()).bytes())
 }
@@ -243,7 +243,7 @@ impl Projector {
         self.server.await.unwrap();
     }
 
-    /// Waits until the projector ends by itself.
+    /// Waits until the projector exits on its own.
     pub async fn wait(&mut self) -> anyhow::Result<()> {
         (&mut self.task).await.unwrap()
     }
@@ -260,8 +260,8 @@ pub struct Caller {
     token: String,
 }
 
-/// Creates an HTTP client. Tests with many callers should share one, because each new client reads the
-/// machine's certificates.
+/// Creates an HTTP client. Tests with many callers should share one, because each new client loads the system's CA
+/// certificates.
 pub fn client() -> reqwest::Client {
     static TLS: Once = Once::new();
     TLS.call_once(|| {
@@ -310,7 +310,7 @@ impl Caller {
         (status, body)
     }
 
-    /// Requests a path again with the `ETag` of an earlier answer.
+    /// Requests a path again with the `ETag` of an earlier response.
     pub async fn revalidate(&self, path: &str, tag: &str) -> reqwest::Response {
         let request = self.client.get(format!("{}{path}", self.base));
         let request = request.bearer_auth(&self.token);
@@ -343,7 +343,7 @@ impl Caller {
         self.try_open(path, after).await.unwrap()
     }
 
-    /// Opens a feed, or returns `None` if nobody listens.
+    /// Opens a feed, or returns `None` if the connection fails.
     pub async fn try_open(&self, path: &str, after: Option<&str>) -> Option<Feed> {
         let url = format!("{}{path}", self.base);
         let mut request = self.client.get(url).bearer_auth(&self.token);
@@ -367,16 +367,16 @@ async fn answer(response: reqwest::Response) -> (u16, Value) {
     )
 }
 
-/// Server-sent events as they come.
+/// A stream of server-sent events.
 pub struct Feed {
     pub response: reqwest::Response,
     read: String,
-    /// The last id that was read.
+    /// The last event ID received.
     pub at: Option<String>,
 }
 
 impl Feed {
-    /// Returns the next event with its id, or `None` if the feed has ended or is broken.
+    /// Returns the next event with its ID, or `None` if the feed has ended or failed.
     pub async fn next(&mut self) -> Option<(String, Value)> {
         loop {
             if let Some((id, event)) = self.block() {
@@ -406,7 +406,7 @@ impl Feed {
         self.at.clone().unwrap()
     }
 
-    /// Takes the block before the next empty line.
+    /// Removes and parses the buffered block that ends at the next blank line.
     fn block(&mut self) -> Option<(Option<String>, Option<Value>)> {
         let (block, rest) = self.read.split_once("\n\n")?;
         let (block, rest) = (block.to_owned(), rest.to_owned());
