@@ -1,8 +1,8 @@
-//! People who send requests to an intake, and the answers that they get.
+//! Simulated users who send requests to an intake, and the responses that they receive.
 //!
-//! * [`holds`]: operators who hold work back
+//! * [`holds`]: placing and lifting holds
 //! * [`interventions`]: corrections and resolutions
-//! * [`schedules`]: people who have something asked for every minute
+//! * [`schedules`]: creating and disabling schedules
 
 pub mod holds;
 mod interventions;
@@ -39,14 +39,14 @@ use crate::{
     shop::{self, GATE, THE_SHOP},
 };
 
-/// The longest time that a caller waits for an answer.
+/// The maximum time that a caller waits for a response.
 const PATIENCE: Duration = Duration::from_secs(12);
 
-/// The maximum number of times that a request is sent while no certain answer comes back. It must
-/// have a key, or be safe to repeat.
+/// The maximum number of times that a request is sent while its outcome is unknown. The request must have an
+/// idempotency key or be safe to repeat.
 const TRIES: u8 = 4;
 
-/// The largest answer that is read, in bytes.
+/// The maximum response size, in bytes.
 const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 pub struct People {
@@ -61,12 +61,12 @@ pub struct Report {
     pub step: StepId,
     /// The completion token of the call.
     pub token: String,
-    /// Absent if the action was not done.
+    /// `None` if the action was not performed.
     pub output: Option<Value>,
     pub retryable: bool,
 }
 
-/// The answer to a request.
+/// The response to a request.
 #[derive(Debug, Clone)]
 pub struct Response {
     pub status: StatusCode,
@@ -82,7 +82,7 @@ impl Response {
         code.map_or_else(|| self.status.as_u16().to_string(), str::to_owned)
     }
 
-    /// A member of the answer, if the request succeeded.
+    /// Returns a field of the response, if the request succeeded.
     fn says<T: DeserializeOwned>(&self, member: &str) -> Option<T> {
         let body = self.status.is_success().then_some(&self.body)?;
         serde_json::from_value(body.get(member)?.clone()).ok()
@@ -92,7 +92,7 @@ impl Response {
         Some((self.says("skillKey")?, self.says("version")?))
     }
 
-    /// Returns whether the answer leaves open what happened.
+    /// Returns whether the outcome of the request is unknown.
     fn is_uncertain(&self) -> bool {
         self.status.is_server_error()
     }
@@ -128,8 +128,7 @@ impl People {
         timeout(PATIENCE, asking).await.ok()?
     }
 
-    /// Sends a request, and sends it again through the other intake while no certain answer comes
-    /// back.
+    /// Sends a request, and retries it through the other intake while its outcome is unknown.
     async fn insist(
         &self,
         by: Person,
@@ -150,7 +149,7 @@ impl People {
         last
     }
 
-    /// Sends a command, and records its answer and the state that it met.
+    /// Sends a command, and records its response and the state of the execution at the time.
     async fn command(
         &self,
         about: Option<(Name, ExecutionId)>,
@@ -204,7 +203,7 @@ impl People {
             self.insist(submit.by, submit.via, operation, &body, key)
                 .await
         } else {
-            // Sent once, because without a key a repetition would be a new execution.
+            // Sent only once, because without an idempotency key a retry would create another execution.
             self.ask(submit.by, submit.via, operation, &body, None)
                 .await
         };
@@ -445,8 +444,8 @@ impl People {
         }
     }
 
-    /// Controls the run under way or the last one. If there is none yet, the request names a run
-    /// that does not exist.
+    /// Controls the active run, or else the last one. If there is no run yet, the request specifies one that does
+    /// not exist.
     pub async fn control(&self, name: Name, what: Control, via: u8) {
         let Some(id) = self.seen.id(name) else { return };
         let state = self.state(id).await;
@@ -489,8 +488,7 @@ impl People {
         }
     }
 
-    /// Reports the result of a call that a worker accepted. Returns false if the report was not
-    /// taken.
+    /// Reports the result of a call that a worker accepted. Returns false if the report did not succeed.
     pub async fn report(&self, report: &Report, via: u8) -> bool {
         let (id, step) = (report.execution, &report.step);
         let Some(name) = self.seen.name(id) else {
@@ -520,7 +518,7 @@ impl People {
         taken
     }
 
-    /// The id of the plan. If there is none yet, an id that no plan has.
+    /// Returns the plan ID, or a nonexistent ID if there is no plan yet.
     async fn plan_of(&self, id: ExecutionId) -> Option<Value> {
         let state = self.state(id).await;
         let known = state.known()?;
@@ -577,18 +575,18 @@ impl People {
     }
 }
 
-/// The members that name a version of a skill in a body.
+/// Returns the request fields that identify a skill version.
 fn skill_version(manifest: &Value) -> Map<String, Value> {
     let part = |pointer: &str| manifest.pointer(pointer).cloned().unwrap_or_default();
     object(json!({ "skillKey": part("/skill/key"), "version": part("/skill/version") }))
 }
 
-/// The inputs that the list of approvals shows.
+/// Returns the inputs that the list of pending approvals shows.
 fn shown_inputs(state: &Execution, block: &Block) -> Option<Value> {
     Review::of(state.known()?, block)?.inputs
 }
 
-/// The first block that waits for votes.
+/// Returns the first block that is waiting for votes.
 pub fn open_block(state: &Execution) -> Option<(String, Block)> {
     let known = state.known()?;
     let moving = known

@@ -1,11 +1,11 @@
-//! The bugs that are planted, and the number of seeds within which each must be found.
+//! The planted bugs, and the number of seeds within which each must be detected.
 
 use contracts::planted::Bug;
 
 pub struct Hunt {
     pub bug: Bug,
-    /// Several times the number of seeds that it took, so that a change of the world does not fail
-    /// the hunt by chance.
+    /// Several times the observed number of seeds, so that a change to the simulation does not fail the search by
+    /// chance.
     pub within: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The services as processes: started, stopped, killed, and started again by a supervisor.
+//! The services as simulated processes, which can be started, stopped, killed, and restarted by a supervisor.
 
 use std::{
     collections::BTreeMap,
@@ -35,8 +35,7 @@ use crate::{
     wire::{End, Gone, Line, Supervisor, Wire},
 };
 
-/// The shortest and the longest time until a supervisor restarts a process that was killed, in
-/// milliseconds.
+/// The minimum and maximum delay before the supervisor restarts a killed process, in milliseconds.
 const RESTART_MS_MIN: u64 = 200;
 const RESTART_MS_MAX: u64 = 2500;
 
@@ -47,8 +46,7 @@ pub struct Processes {
     supervisor: Supervisor,
     seen: Arc<Seen>,
     running: Mutex<BTreeMap<Instance, Running>>,
-    /// The clock error of each process's machine, in milliseconds. The machine outlives the
-    /// process.
+    /// The clock offset of each process's machine, in milliseconds. It survives restarts of the process.
     clocks: BTreeMap<Instance, Arc<AtomicI64>>,
     lives: AtomicU64,
 }
@@ -137,8 +135,8 @@ impl Processes {
                 .await
                 .map(Started::of),
             Service::Executor => executor::start(host, config()).await.map(Started::of),
-            // The projector writes only incidents, and its read model is checked after the history has
-            // ended. The notifier decides nothing.
+            // The projector writes only incidents, and its read model is checked after the simulation. The
+            // notifier makes no decisions.
             Service::Projector | Service::Notifier => return,
         };
         let routes = match started {
@@ -146,7 +144,7 @@ impl Processes {
             Ok(Started::Engine(task)) => {
                 let line = Arc::clone(&line);
                 tokio::spawn(async move {
-                    // Another process is started, however this one ended.
+                    // The process is restarted regardless of how it exited.
                     let _ = task.await;
                     line.gone(End::Stopped);
                 });
@@ -166,7 +164,7 @@ impl Processes {
         self.running().insert(who, running);
     }
 
-    /// The HTTP routes of an intake, while it is alive.
+    /// Returns the HTTP routes of an intake, if it is alive.
     pub fn routes(&self, via: u8) -> Option<Router> {
         let who = Instance::of(Service::Intake, via);
         let running = self.running();
@@ -198,8 +196,7 @@ impl Processes {
         }
     }
 
-    /// Stops new faults and sets every clock right. A process that is paused stays so until its
-    /// pause ends.
+    /// Stops injecting faults and resets every clock. A paused process stays paused until its pause ends.
     pub fn calm_down(&self) {
         for running in self.running().values() {
             running.line.disarm();
@@ -248,8 +245,8 @@ async fn supervise(processes: Arc<Processes>, mut gone: mpsc::UnboundedReceiver<
     }
 }
 
-/// The configuration that a process gets from its environment. Most of it concerns what is not
-/// simulated.
+/// Returns the configuration that a process would read from its environment. Most of it applies to parts that are
+/// not simulated.
 fn config() -> Config {
     Config {
         nats_url: String::new(),
@@ -283,7 +280,7 @@ fn config() -> Config {
 /// The clock and the random source of one process.
 struct Simulated {
     sea: Arc<Sea>,
-    /// The error of the clock, in milliseconds.
+    /// The clock offset, in milliseconds.
     offset: Arc<AtomicI64>,
     place: [u64; 2],
     drawn: AtomicU64,

@@ -1,15 +1,14 @@
-//! Checks that the SQL rows equal the fold of the log. The real projection writes the log of a
-//! finished history into a real SQLite database, and dies and starts again on the way. Then every
-//! row is compared with what the log says.
+//! Checks that the SQL rows equal the fold of the log. The real projection writes the log of a finished simulation
+//! into a real SQLite database, crashing and restarting along the way. Every row is then compared with the log.
 //!
-//! The expected verdict, its tier and the need for an approval come from the same function that the
-//! projection uses. For these, the check covers only the way into SQL.
+//! The expected verdict, its tier and the approval requirement come from the same function that the projection
+//! uses. For these, the check covers only how they are written to SQL.
 //!
-//! * `portions`: the log as the projection gets it, cut and interleaved at random
-//! * `life`: one life of the projector, and how it ends
-//! * `place`: the directory of the database, and the files that a killed process leaves
-//! * `expected`: the rows that follow from the events alone
-//! * `rows`: the rows in the database, and the first that differs
+//! * `portions`: delivers the log to the projection in random, interleaved batches
+//! * `life`: one run of the projector process, and how it ends
+//! * `place`: the database directory, and the files that a killed process leaves
+//! * `expected`: the expected rows, derived from the events alone
+//! * `rows`: the actual rows, and the first difference
 
 use std::path::Path;
 
@@ -32,10 +31,10 @@ mod place;
 mod portions;
 mod rows;
 
-/// The maximum number of times that the projector dies while it reads one history.
+/// The maximum number of projector crashes per history.
 const DEATHS_MAX: u64 = 4;
 
-/// The number of rows that were compared in all lives, and the number of restarts of the projector.
+/// The total number of rows compared, and the number of projector restarts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Checked {
     pub rows: u64,
@@ -50,9 +49,8 @@ pub fn check_blocking(journal: &MemoryJournal, seed: u64) -> Result<Checked, Dif
     runtime.block_on(check(journal, seed))
 }
 
-/// Projects the whole log. The projector dies at places that follow from `seed`, and the rows are
-/// compared after each death and at the end. Needs a runtime of one thread whose clock is not
-/// paused.
+/// Projects the whole log. The projector crashes at points determined by `seed`, and the rows are compared after
+/// each crash and at the end. Requires a single-threaded runtime whose clock is not paused.
 pub async fn check(journal: &MemoryJournal, seed: u64) -> Result<Checked, Difference> {
     let mut chance = Chance::at(seed, [place("read model")]);
     let deaths = chance.between(1, DEATHS_MAX);
@@ -106,7 +104,7 @@ fn ends_with(entries: &[Entry], end: &Positions) -> bool {
     known == *end
 }
 
-/// The state that the read model must have after a life of the projector.
+/// The state that the read model must have after a run of the projector.
 struct Stored<'a> {
     entries: &'a [Entry],
     end: &'a Positions,
@@ -138,7 +136,7 @@ impl Stored<'_> {
     }
 }
 
-/// Every stored entry, decoded once.
+/// Returns every stored entry, decoded once.
 async fn entries(journal: &MemoryJournal) -> Result<Vec<Entry>, Difference> {
     let end = end(journal).await?;
     let total = end.iter().map(|position| position.sequence).sum::<u64>();

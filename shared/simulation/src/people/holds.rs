@@ -1,4 +1,4 @@
-//! Operators who hold work back, and let it go on.
+//! Operators who place and lift holds.
 
 use contracts::hold::HoldScope;
 use domain::execution::{Execution, Step};
@@ -44,7 +44,7 @@ const fn operator(everywhere: bool) -> Person {
     }
 }
 
-/// The scope of the hold that a step waits for, and whether it covers all workspaces.
+/// Returns the scope of the hold that a step is waiting for, and whether it covers all workspaces.
 pub fn awaited_hold(state: &Execution) -> Option<(HoldScope, bool)> {
     let known = state.known()?;
     let mut moving = (known.run()?.steps.values()).filter(|step| known.moves(step));

@@ -13,7 +13,7 @@ use crate::{
 };
 
 impl People {
-    /// An approver gives the step that waits for votes another text, or another amount.
+    /// Changes the text or the amount of the step that is pending approval, as an approver.
     pub(super) async fn correct(&self, name: Name, id: ExecutionId, via: u8) {
         let state = self.state(id).await;
         let Some((step, block)) = open_block(&state) else {
@@ -35,8 +35,8 @@ impl People {
             .await;
     }
 
-    /// Says what became of the first step that there is something to say of. If there is none, the
-    /// request is about the first step of the plan.
+    /// Resolves the first step that can be resolved. If there is none, the request specifies the first step of the
+    /// plan.
     pub async fn resolve(&self, name: Name, by: Person, said: Said, via: u8) {
         let Some(id) = self.seen.id(name) else { return };
         let state = self.state(id).await;
@@ -71,7 +71,7 @@ impl People {
     }
 }
 
-/// An output that every action of the world can have.
+/// Returns an output that is valid for every simulated action.
 fn told_output() -> Value {
     json!({
         "text": "as a person says", "ref": "found", "paid": { "minor": 4200, "currency": "EUR" },

@@ -1,4 +1,4 @@
-//! People who have something asked for every minute.
+//! Users who create and disable a schedule that runs every minute.
 
 use serde_json::json;
 

@@ -9,10 +9,10 @@ use std::io;
 use contracts::{position::Positions, subject::AggregateId};
 use journal::tail::TailError;
 
-/// A difference between the read model and the log, or a fault that prevents the comparison.
+/// A difference between the read model and the log, or an error that prevents the comparison.
 #[derive(Debug, thiserror::Error)]
 pub enum Difference {
-    #[error("`{table}` {key} has {found} as `{column}`, and the log says {expected}")]
+    #[error("`{table}` {key} has {found} in `{column}`, expected {expected}")]
     Column {
         table: &'static str,
         key: String,
@@ -20,29 +20,29 @@ pub enum Difference {
         expected: String,
         found: String,
     },
-    #[error("`{table}` lacks {key}")]
+    #[error("`{table}` is missing {key}")]
     Missing { table: &'static str, key: String },
-    #[error("`{table}` has {key}, which follows from nothing in the log")]
+    #[error("`{table}` has the unexpected row {key}")]
     Invented { table: &'static str, key: String },
-    #[error("it was told that `{told}` is stored, and after its death only `{found}` is")]
+    #[error("the projector reported `{told}` as stored, but only `{found}` survived its crash")]
     Forgotten { told: Positions, found: Positions },
-    #[error("the history of `{0}` does not hold together")]
+    #[error("the history of `{0}` is corrupt")]
     Unsound(AggregateId),
-    #[error("the projector raised {incidents} incidents about a log that holds together")]
+    #[error("the projector raised {incidents} incidents for a valid log")]
     Raised { incidents: u64 },
-    #[error("the projector stands still before `{end}`")]
+    #[error("the projector stalled before `{end}`")]
     Stalled { end: Positions },
-    #[error("the projector ended by itself: {0}")]
+    #[error("the projector exited unexpectedly: {0}")]
     Ended(String),
-    #[error("the projector does not start")]
+    #[error("cannot start the projector")]
     Start(#[from] StartError),
-    #[error("the database does not open")]
+    #[error("cannot open the database")]
     Open(#[from] OpenError),
-    #[error("the read model cannot be read")]
+    #[error("cannot query the read model")]
     Sql(#[from] sqlx::Error),
     #[error(transparent)]
     Positions(#[from] WriteError),
-    #[error("there is no place for the database")]
+    #[error("cannot create the database files")]
     Place(#[from] io::Error),
     #[error(transparent)]
     Json(#[from] serde_json::Error),

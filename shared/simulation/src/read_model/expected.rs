@@ -1,4 +1,4 @@
-//! The rows that follow from the events alone.
+//! The expected rows, derived from the events alone.
 //!
 //! * `catalogue`: skills and policies
 //! * `schedules`: schedules
@@ -32,7 +32,7 @@ use super::{
 mod catalogue;
 mod schedules;
 
-/// The stored events of one aggregate, in the order of storing.
+/// The stored events of one aggregate, in storage order.
 #[derive(Default)]
 struct Aggregate<'a> {
     events: Vec<&'a Recorded>,
@@ -46,7 +46,7 @@ impl Aggregate<'_> {
     }
 }
 
-/// The rows of every table after exactly these entries.
+/// Returns the rows of every table after exactly these entries.
 pub fn of(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Difference> {
     let mut events = Rows::none(&EVENTS);
     let mut reached: BTreeMap<String, u64> = BTreeMap::new();
@@ -93,7 +93,8 @@ pub fn of(entries: &[&Entry], builtins: bool) -> Result<Vec<Rows>, Difference> {
     ])
 }
 
-/// The root over each 256 events of a stream. No history here is long enough for higher roots.
+/// Returns the root hash of each group of 256 events in a stream. No simulated history is long enough for higher
+/// levels.
 fn subtrees(entries: &[&Entry]) -> Rows {
     let mut streams: BTreeMap<String, BTreeMap<u64, Digest>> = BTreeMap::new();
     for entry in entries {
@@ -114,7 +115,7 @@ fn subtrees(entries: &[&Entry]) -> Rows {
     rows
 }
 
-/// Returns whether the log gives no reason for an incident.
+/// Returns whether the log contains nothing that would raise an incident.
 pub fn is_sound(entries: &[Entry]) -> bool {
     let entries: Vec<&Entry> = entries.iter().collect();
     let legal = |aggregate: &Aggregate<'_>| {
@@ -149,8 +150,7 @@ fn aggregates<'a>(entries: &[&'a Entry]) -> BTreeMap<AggregateId, Aggregate<'a>>
     aggregates
 }
 
-/// The status of the execution after each of its events, and the requester for events about
-/// approvals.
+/// Returns the status of the execution after each of its events, and the requester for approval events.
 fn standings(entries: &[&Entry]) -> BTreeMap<Position, [Expected; 2]> {
     let sound = aggregates(entries);
     let sound = |id: &AggregateId| sound.get(id).is_some_and(Aggregate::is_sound);
@@ -270,7 +270,7 @@ fn execution(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut R
             integer(intent.received_at.as_millis()),
             optional(last, |it| integer(it.time().as_millis())),
             optional(intent.schedule.as_ref(), |run| text(&run.id)),
-            // A run that was left out is not the last run of its schedule.
+            // A skipped run does not count as the last run of its schedule.
             optional(
                 intent.schedule.as_ref().filter(|run| run.after.is_none()),
                 |run| integer(run.at.as_millis()),
@@ -284,13 +284,13 @@ fn execution(aggregate: &Aggregate<'_>, executions: &mut Rows, approvals: &mut R
     }
 }
 
-/// A bit for steps that may have been done. It is set after the end of the execution too.
+/// Returns the bit for steps with an unknown outcome. It stays set after the execution has finished.
 fn in_doubt(known: &Known) -> i64 {
     let mut steps = known.steps().into_iter().flat_map(BTreeMap::values);
     i64::from(steps.any(|step| !step.doubts.is_empty())) << 32
 }
 
-/// The waits of an execution, with a bit for each kind: draft, start, approval, resume, retry,
+/// Returns what an execution is waiting for, with one bit per kind: draft, start, approval, resume, retry,
 /// completion, time, hold, signal.
 fn waits(known: &Known, votes: bool) -> i64 {
     let stops = known.stop.is_some();
@@ -342,8 +342,8 @@ fn waits(known: &Known, votes: bool) -> i64 {
     }
 }
 
-/// The row of an execution whose history is broken. Columns that depend on its earlier state may
-/// hold anything.
+/// Returns the row of an execution with a corrupt history. Columns that depend on its earlier state may have any
+/// value.
 fn corrupt() -> Vec<Expected> {
     let mut row = vec![Expected::Any; EXECUTIONS.columns.len() - 2];
     let named = EXECUTIONS.columns.iter().skip(2);
@@ -358,11 +358,11 @@ fn corrupt() -> Vec<Expected> {
     row
 }
 
-/// The code of the last end, if nothing but late results has followed it.
+/// Returns the error code of the last final event, if only late results have followed it.
 fn error_code(known: &Known, events: &[&Recorded]) -> Option<&'static str> {
     #[expect(
         clippy::wildcard_enum_match_arm,
-        reason = "only these two end an execution without success"
+        reason = "only these two events finish an execution unsuccessfully"
     )]
     let code = |event: &Event| match event {
         Event::ExecutionFailed(failed) => Some(failed.error_code.as_str()),
@@ -396,8 +396,8 @@ fn votes(block: &Block) -> serde_json::Value {
         .collect()
 }
 
-/// The blocks that wait for votes, by step. A block is open while it lacks votes, its step waits,
-/// and the execution goes on or undoes something by it.
+/// Returns the blocks that are waiting for votes, by step. A block is open while it lacks votes, its step is
+/// waiting, and the step can run: a regular step in a running execution, or a compensation in a stopping one.
 fn open_blocks(known: &Known) -> Vec<(String, Vec<Expected>)> {
     let Stage::Running(run) = &known.stage else {
         return Vec::new();

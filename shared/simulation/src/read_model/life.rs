@@ -1,5 +1,5 @@
-//! Runs one life of the projector. It continues with the database that the last life left, and dies
-//! at a place that follows from the seed.
+//! Runs the projector process once. It resumes from the database that the previous run left, and crashes at a point
+//! determined by the seed.
 
 use std::{
     pin::pin,
@@ -25,21 +25,21 @@ use tokio_util::sync::CancellationToken;
 use super::{difference::Difference, place::Place, portions::Portions};
 use crate::chance::Chance;
 
-/// The longest time that a projector may take for one history. It needs milliseconds.
+/// The time limit for projecting one history, which normally takes milliseconds.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The end of a life. Rows and transactions are counted from the start of the life. If it has fewer
-/// of them, it goes on until the projector has caught up.
+/// How a run of the projector ends. Rows and transactions are counted from the start of the run. If the run never
+/// reaches that count, it continues until the projector has caught up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Death {
     Never,
     /// Killed in the middle of a transaction.
     AtRow(u64),
-    /// Killed when everything but the commit is written.
+    /// Killed after all writes, before the commit.
     BeforeCommit(u64),
-    /// Killed after the commit, before the process knows of it.
+    /// Killed after the commit, before the process learns of it.
     AfterCommit(u64),
-    /// Stopped cleanly, while a transaction is stored.
+    /// Stopped cleanly while a transaction is being stored.
     Stopped(u64),
     /// The process survives. The commit fails, and the batch is stored again on another connection.
     Refused(u64),
@@ -47,15 +47,14 @@ pub enum Death {
 
 impl Death {
     pub fn drawn(chance: &mut Chance, events: u64) -> Self {
-        // The first commit belongs to the start.
+        // The first commit is part of startup.
         let commit = chance.between(1, 4);
         match chance.below(8) {
             0..4 => Self::AtRow(chance.between(1, events / 2)),
             4 => Self::BeforeCommit(commit),
             5 => Self::AfterCommit(commit),
             6 => Self::Stopped(commit + 1),
-            // A commit that fails during the start ends the process. After the start it is tried
-            // again.
+            // A commit that fails during startup terminates the process. Later commits are retried.
             _ => Self::Refused(commit + 1),
         }
     }
@@ -67,7 +66,7 @@ pub enum End {
     CaughtUp,
 }
 
-/// A process of the projector.
+/// One run of the projector process.
 pub struct Life<'a> {
     pub journal: &'a MemoryJournal,
     pub entries: &'a [Entry],
@@ -76,8 +75,8 @@ pub struct Life<'a> {
 }
 
 impl Life<'_> {
-    /// Runs the projector until it dies or has caught up. `told` is the position that readers know
-    /// the read model to have reached.
+    /// Runs the projector until it crashes or has caught up. `told` is the position that the read model has
+    /// reported to its readers.
     pub async fn live(
         mut self,
         place: &mut Place,
@@ -109,7 +108,7 @@ impl Life<'_> {
                 tokio::select! {
                     biased;
                     Ok(()) = &mut struck, if !hastened => if survives {
-                        // The delay before the next try passes at once.
+                        // Skip the delay before the retry.
                         tokio::time::pause();
                         hastened = true;
                     } else {
@@ -124,10 +123,10 @@ impl Life<'_> {
             tokio::time::resume();
         }
         if matches!(self.death, Death::AtRow(_) | Death::BeforeCommit(_)) && lived.is_none() {
-            // Continues with the files as they are now, in the middle of the transaction.
+            // Continue with the files in their current state, in the middle of the transaction.
             place.leave_behind()?;
         }
-        // The thread of the connection goes on, and finds that the process is gone.
+        // The connection's thread resumes and finds that the process is gone.
         drop(release);
         drop(readers);
         let _ = closed.recv().await;
@@ -173,7 +172,7 @@ impl Life<'_> {
                 as_asked(running.await, &shutdown)?;
             }
         }
-        // The threads decide which of the two was seen first, so the position counts.
+        // Which branch finishes first depends on thread scheduling, so the position determines the result.
         let wanted = end(self.journal).await?;
         Ok(if positions.borrow().covers(&wanted) {
             End::CaughtUp
@@ -182,14 +181,14 @@ impl Life<'_> {
         })
     }
 
-    /// Waits until the projector has read the whole log. The log may grow meanwhile, because the
-    /// projector stores incidents about what it finds wrong.
+    /// Waits until the projector has read the whole log. The log may grow in the meantime, because the projector
+    /// stores incidents for the problems that it finds.
     async fn caught_up(&self, mut positions: watch::Receiver<Positions>) -> Result<(), Difference> {
         loop {
             let wanted = end(self.journal).await?;
             let covered = positions.wait_for(|reached| reached.covers(&wanted)).await;
             if covered.is_err() {
-                // The projection has ended. The code that waits for it reports why.
+                // The projection has exited. The code that awaits it reports the reason.
                 std::future::pending::<()>().await;
             }
             if end(self.journal).await? == wanted {
@@ -208,17 +207,17 @@ fn as_asked(ended: anyhow::Result<()>, shutdown: &CancellationToken) -> Result<(
     match ended {
         Err(error) => Err(Difference::Ended(chain(error.as_ref()))),
         Ok(()) if shutdown.is_cancelled() => Ok(()),
-        Ok(()) => Err(Difference::Ended("nobody asked for it".to_owned())),
+        Ok(()) => Err(Difference::Ended("no shutdown was requested".to_owned())),
     }
 }
 
-/// The planned death of a process. It strikes on the thread of the database connection, which then
-/// stands still until the process is gone.
+/// The planned crash of a process. It triggers on the thread of the database connection, which then blocks until
+/// the process is gone.
 struct Doom {
     strike: Option<oneshot::Sender<()>>,
     released: Receiver<()>,
     shutdown: CancellationToken,
-    /// Dropped when the connection is closed, which is how the life learns of it.
+    /// Dropped when the connection is closed, which notifies [`Life::live`].
     _open: mpsc::Sender<()>,
 }
 
@@ -245,7 +244,7 @@ impl Doom {
         Ok(())
     }
 
-    /// Counts in a commit, and returns whether it goes on.
+    /// Handles the commit with the number `count`, and returns whether it may proceed.
     fn commits(&mut self, death: Death, count: u64) -> bool {
         match death {
             Death::BeforeCommit(commit) if commit == count => {
@@ -275,20 +274,19 @@ impl Doom {
 
     fn strike(&mut self) {
         if let Some(strike) = self.strike.take() {
-            // There is no receiver if the life has ended meanwhile.
+            // There is no receiver if the run has already ended.
             let _ = strike.send(());
         }
     }
 
     fn strike_and_wait(&mut self) {
         self.strike();
-        // The release comes as an error, because the other end is dropped.
+        // The thread is released by dropping the sender, which yields an error.
         let _ = self.released.recv();
     }
 }
 
-/// Rings after [`PATIENCE`] of real time, even if the runtime's clock is paused. Dropping the
-/// sender cancels it.
+/// Fires after [`PATIENCE`] of real time, even if the runtime's clock is paused. Dropping the sender cancels it.
 fn alarm() -> (std::sync::mpsc::Sender<()>, oneshot::Receiver<()>) {
     let (cancel, cancelled) = std::sync::mpsc::channel();
     let (bell, rung) = oneshot::channel();
@@ -300,7 +298,7 @@ fn alarm() -> (std::sync::mpsc::Sender<()>, oneshot::Receiver<()>) {
     (cancel, rung)
 }
 
-/// A fixed time and fixed random bytes, for a process that decides nothing.
+/// A fixed time and fixed random bytes, for a process that makes no decisions.
 struct Still {
     now: Timestamp,
     bytes: [u8; 32],
@@ -316,7 +314,7 @@ impl Ambient for Still {
     }
 }
 
-/// The last position of each stream that is not empty.
+/// Returns the last position of each non-empty stream.
 pub async fn end(journal: &MemoryJournal) -> Result<Positions, TailError> {
     let mut end = Positions::beginning();
     for stream in journal.streams() {

@@ -1,4 +1,4 @@
-//! The directory of the database.
+//! The database directory.
 
 use std::{
     fs, io,
@@ -7,7 +7,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-/// A directory of its own, in memory if the system offers that. It is removed on drop.
+/// A private temporary directory, in memory if the system supports that. It is removed on drop.
 pub struct Place {
     directory: PathBuf,
     /// The number of times that a process has left its files behind.
@@ -25,7 +25,7 @@ impl Place {
         };
         let number = PLACES.fetch_add(1, Ordering::Relaxed);
         let directory = parent.join(format!("read-model-{}-{number}", std::process::id()));
-        // A killed process with the same id may have left files there, which are of no use.
+        // A killed process with the same ID may have left stale files there.
         match fs::remove_dir_all(&directory) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => {}
@@ -45,8 +45,8 @@ impl Place {
         format!("sqlite://{}", self.database().display())
     }
 
-    /// Continues with a copy of the files as they are now. Later writes to the originals have no
-    /// effect, as after `kill -9`.
+    /// Switches to a copy of the files in their current state. Later writes to the originals have no effect, as
+    /// after `kill -9`.
     pub fn leave_behind(&mut self) -> io::Result<()> {
         let wal = |database: PathBuf| database.with_extension("db-wal");
         let before = self.database();

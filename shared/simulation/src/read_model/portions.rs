@@ -1,6 +1,5 @@
-//! The log as the projection gets it. The seed decides how the events are cut into portions, and
-//! how the streams are interleaved. The connection is lost now and then. Every other call goes to
-//! the log itself.
+//! Delivers the log to the projection. The seed determines how the events are split into batches and how the
+//! streams are interleaved. The connection is lost occasionally. All other calls are forwarded to the log.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -35,11 +34,10 @@ use tokio_util::sync::CancellationToken;
 
 use crate::chance::Chance;
 
-/// The number of events in a portion. Small portions are typical of a quiet log, and large ones of
-/// a long log.
+/// The possible batch sizes. Small batches are typical of a quiet log, and large ones of a long log.
 const PORTIONS: [u64; 6] = [1, 2, 5, 20, 100, 512];
 
-/// The percentage of portions before which the connection is lost.
+/// The percentage of batches before which the connection is lost.
 const LOST_PERCENT: u64 = 10;
 
 /// A message, with its position and the time at which the broker stored it.
@@ -50,7 +48,7 @@ pub struct Portions {
     stored: Vec<Stored>,
     chance: Chance,
     epoch: watch::Sender<u64>,
-    /// Cancelled when the process stops. The projection then gets no more events.
+    /// Cancelled when the process stops. The projection then receives no more events.
     shutdown: CancellationToken,
 }
 
@@ -75,7 +73,7 @@ impl Portions {
 }
 
 struct Cut {
-    /// The events that were stored before the projection began, by stream.
+    /// The events that were stored before the projection started, by stream.
     unread: BTreeMap<StreamId, VecDeque<Stored>>,
     /// The events that are stored later.
     after: Box<dyn Tail>,
@@ -85,7 +83,7 @@ struct Cut {
 }
 
 impl Cut {
-    /// Takes a few events of one stream at a time, because the order is total only within a stream.
+    /// Takes a few events from one stream at a time, because events are totally ordered only within a stream.
     fn portion(&mut self, size: usize) -> Vec<Entry> {
         let mut portion = Vec::new();
         while portion.len() < size && !self.unread.is_empty() {

@@ -1,4 +1,4 @@
-//! Skills and policies.
+//! The expected rows for skills and policies.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub fn builtins(skills: &mut Rows) {
     }
 }
 
-/// A request to install a skill, and its answer.
+/// A request to install a skill, and its outcome.
 struct Request<'a> {
     event: &'a SkillInstallRequested,
     answer: Option<InstallOutcome<'a>>,
@@ -59,15 +59,15 @@ impl Request<'_> {
     }
 }
 
-/// Adds a row for each version of a skill, about its latest installation. If there was none, the
-/// row is about the latest request.
+/// Adds a row for each version of a skill, describing its latest installation or, if there was none, its latest
+/// request.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a skill's subjects hold only these events"
+    reason = "a skill's subjects contain only these events"
 )]
 pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
     let mut asked: Vec<Request<'_>> = Vec::new();
-    // The request that was installed last, by version.
+    // The most recently installed request, by version.
     let mut standing: BTreeMap<&str, usize> = BTreeMap::new();
     for recorded in events {
         match &recorded.event {
@@ -100,8 +100,7 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
                     version.is_none_or(|version| *version == request.event.version)
                 });
                 for request in named {
-                    // An event that disables the skill does not change a request that was rejected
-                    // before.
+                    // Disabling a skill does not affect a request that was already rejected.
                     request.disabled |= request.answer.is_none() || request.is_standing();
                 }
             }
@@ -149,11 +148,10 @@ pub fn skill(id: &AggregateId, events: &[&Recorded], skills: &mut Rows) {
     }
 }
 
-/// Adds a row for each request, with the answer that came before the same bundle was requested
-/// again.
+/// Adds a row for each request, with the decision that was stored before the same bundle was requested again.
 #[expect(
     clippy::wildcard_enum_match_arm,
-    reason = "a policy's subjects hold only these events"
+    reason = "a policy's subjects contain only these events"
 )]
 pub fn policy(
     id: &AggregateId,

@@ -1,4 +1,4 @@
-//! Schedules as they were defined last.
+//! The expected rows for schedules, from their latest definitions.
 
 use contracts::{event::Event, record::Recorded, subject::AggregateId};
 use serde_json::json;
