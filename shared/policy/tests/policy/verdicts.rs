@@ -15,7 +15,7 @@ use crate::world::{bundle, engine, everything_is_permitted, facts, plan, shipped
 
 type Steps<'a> = [(&'a str, &'a str, Value)];
 
-/// `verdict tier [approval] (dynamic) by policies: reasons`.
+/// Formats a step verdict as `verdict tier [approval] (dynamic) by policies: reasons`.
 pub fn line(step: &StepVerdict) -> String {
     let mut line = format!("{} {}", step.verdict.as_str(), step.tier.as_str());
     if let Some(rule) = &step.approval {
@@ -140,7 +140,7 @@ fn an_empty_bundle_denies_everything() {
 }
 
 #[test]
-fn the_shipped_bundle_by_effect() {
+fn the_default_bundle_decides_by_effect() {
     check(
         &shipped(),
         "do it",
@@ -171,7 +171,7 @@ fn the_shipped_bundle_by_effect() {
 }
 
 #[test]
-fn a_bundle_that_permits_everything_still_asks_a_human_for_high_risk() {
+fn high_risk_requires_approval_even_if_the_bundle_permits_everything() {
     check(
         &everything_is_permitted(),
         "do it",
@@ -203,7 +203,7 @@ fn a_bundle_that_permits_everything_still_asks_a_human_for_high_risk() {
 }
 
 #[test]
-fn only_the_bundle_flips_the_verdict() {
+fn changing_only_the_bundle_changes_the_verdict() {
     let plan = plan(&[("a", "notes/add", json!({}))]);
     let facts = facts("do it", &plan);
     let verdict =
@@ -223,7 +223,7 @@ fn only_the_bundle_flips_the_verdict() {
 }
 
 #[test]
-fn a_plan_of_reads_runs_by_itself() {
+fn a_plan_of_reads_runs_automatically() {
     check(
         &shipped(),
         "Where is my order?",
@@ -278,7 +278,7 @@ fn a_hostile_intent_is_blocked() {
 }
 
 #[test]
-fn an_agent_asks_like_everyone_else() {
+fn an_agent_is_subject_to_policy_like_any_other_requester() {
     let policies = r#"
 @id("all") permit (principal, action, resource);
 @id("no-agents") @reason("agents only read") forbid (principal is Agent, action, resource)
@@ -301,7 +301,7 @@ unless { resource.effect == Effect::"read" };"#;
 }
 
 #[test]
-fn a_large_amount_is_of_high_risk_and_so_is_one_that_is_not_stated() {
+fn a_large_or_unspecified_amount_is_high_risk() {
     let refund = |minor: i64| json!({ "amount": { "minor": minor, "currency": "EUR" } });
     check(
         &shipped(),
@@ -332,7 +332,7 @@ fn a_large_amount_is_of_high_risk_and_so_is_one_that_is_not_stated() {
 }
 
 #[test]
-fn personal_data_leaves_only_by_a_human() {
+fn sending_personal_data_externally_requires_approval() {
     let policies = r#"
 @id("all") permit (principal, action, resource);
 @id("leak") @risk("high") @reason("data leaves") forbid (principal, action == Action::"runAutonomous", resource)
@@ -385,7 +385,7 @@ fn a_policy_raises_the_tier_and_never_lowers_it() {
 }
 
 #[test]
-fn permitted_to_run_alone_but_not_with_a_human_is_a_mistake_that_blocks() {
+fn a_step_permitted_to_run_autonomously_but_not_assisted_is_blocked() {
     check_policies(
         r#"@id("a") permit (principal, action == Action::"runAutonomous", resource);"#,
         &[("a", "notes/add", json!({}))],
@@ -425,7 +425,7 @@ when { context has amount && context.amount.minor * 9223372036854775807 > 5 };"#
 }
 
 #[test]
-fn mode_assist_lets_nothing_run_by_itself() {
+fn assist_mode_requires_approval_for_every_step() {
     let plan = plan(&[
         ("a", "core.echo/echo", json!({})),
         ("b", "mail/send", json!({})),
@@ -454,7 +454,7 @@ fn mode_assist_lets_nothing_run_by_itself() {
 }
 
 #[test]
-fn facts_that_do_not_fit_the_plan_block() {
+fn facts_that_do_not_match_the_plan_block_it() {
     let plan = plan(&[
         ("a", "core.echo/echo", json!({})),
         ("b", "notes/add", json!({})),
@@ -509,7 +509,7 @@ fn the_same_facts_and_bundle_give_the_same_bytes() {
     );
     let first = serde_json::to_vec(&judge_plan(Some(&shipped()), &facts, &plan)).unwrap();
     for _ in 0..20 {
-        // Each engine has hash maps with seeds of their own.
+        // Each engine's hash maps have different seeds.
         let again = judge_plan(Some(&shipped()), &facts, &plan);
         assert_eq!(serde_json::to_vec(&again).unwrap(), first);
     }
@@ -521,7 +521,7 @@ fn the_same_facts_and_bundle_give_the_same_bytes() {
 }
 
 #[test]
-fn the_files_of_a_bundle_may_be_named_and_divided_otherwise() {
+fn renaming_or_merging_the_files_of_a_bundle_does_not_change_the_verdict() {
     let plan = plan(&every_effect());
     let facts = facts("do it", &plan);
     let shipped_bundle = shipped_bundle();

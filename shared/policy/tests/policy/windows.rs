@@ -1,4 +1,4 @@
-//! Hours, days and months, also when clocks are put forward and back.
+//! Hour, day and month windows, including daylight saving time transitions.
 
 use contracts::{
     limit::{LocalTime, Window},
@@ -19,7 +19,7 @@ fn check(name: &str, instant: &str, [hour, day, month]: [&str; 3]) {
 }
 
 #[test]
-fn a_window_is_that_of_the_bundles_zone() {
+fn windows_use_the_time_zone_of_the_bundle() {
     let utc = ["2026-02-28T23+00:00", "2026-02-28", "2026-02"];
     check("UTC", "2026-02-28T23:30:00Z", utc);
     let berlin = ["2026-03-01T00+01:00", "2026-03-01", "2026-03"];
@@ -29,9 +29,9 @@ fn a_window_is_that_of_the_bundles_zone() {
     assert_eq!(zone("Europe/Bonn"), None);
 }
 
-/// On 25 October 2026, three o'clock is followed by another two o'clock.
+/// On October 25, 2026, the clocks go back from 03:00 to 02:00.
 #[test]
-fn an_hour_that_comes_twice_is_two_windows_of_one_day() {
+fn a_repeated_hour_is_two_windows_of_the_same_day() {
     let first = ["2026-10-25T02+02:00", "2026-10-25", "2026-10"];
     check("Europe/Berlin", "2026-10-25T00:30:00Z", first);
     let second = ["2026-10-25T02+01:00", "2026-10-25", "2026-10"];
@@ -54,9 +54,9 @@ fn an_hour_that_comes_twice_is_two_windows_of_one_day() {
     );
 }
 
-/// On 29 March 2026, there is no hour from two to three.
+/// On March 29, 2026, the hour from 02:00 to 03:00 is skipped.
 #[test]
-fn an_hour_that_is_left_out_has_no_window() {
+fn a_skipped_hour_has_no_window() {
     let before = ["2026-03-29T01+01:00", "2026-03-29", "2026-03"];
     check("Europe/Berlin", "2026-03-29T00:59:59.999Z", before);
     let after = ["2026-03-29T03+02:00", "2026-03-29", "2026-03"];
@@ -64,10 +64,10 @@ fn an_hour_that_is_left_out_has_no_window() {
 }
 
 #[test]
-fn the_time_is_that_on_the_wall() {
+fn local_time_is_wall_clock_time() {
     let berlin = zone("Europe/Berlin").unwrap();
     let told = |instant| local_time(&berlin, at(instant));
-    // A Sunday, before and after the clocks are put forward.
+    // A Sunday, before and after daylight saving time starts.
     let time = |hour, minute, weekday| LocalTime {
         hour,
         minute,

@@ -1,4 +1,4 @@
-//! A workspace with a few installed skills, and short functions to write plans and bundles.
+//! A workspace with a few installed skills, and helpers for building plans and bundles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,11 +28,16 @@ pub fn workspace() -> WorkspaceId {
     "demo".parse().unwrap()
 }
 
-/// `orders/lookup` reads personal data, `vault/read` secrets; `notes/add` and `notes/merge` write;
-/// `mail/send` reaches outside; `refunds/refund` moves a stated amount, and `refunds/settle` an
-/// amount that is not stated; `accounts/delete` cannot be undone; `loans/grant` is declared to be
-/// of high risk; the effects of `desk/charge`, `desk/post` and `desk/top-up` say less than their
-/// labels; `web/fetch` reads from any address.
+/// Returns a catalog with these actions:
+///
+/// * `orders/lookup` reads personal data, and `vault/read` reads secrets.
+/// * `notes/add` and `notes/merge` write.
+/// * `mail/send` has an external effect.
+/// * `refunds/refund` moves a specified amount, and `refunds/settle` moves an unspecified one.
+/// * `accounts/delete` is irreversible.
+/// * `loans/grant` is declared high risk.
+/// * `desk/charge`, `desk/post` and `desk/top-up` declare weaker effects than their labels indicate.
+/// * `web/fetch` reads from any URL.
 pub fn catalogue() -> Catalogue {
     let mut catalogue = Catalogue::empty();
     let skills = [
@@ -173,7 +178,7 @@ pub fn intent(text: &str) -> IntentReceived {
     }
 }
 
-/// A plan of steps, each given as (id, `skill/action`, inputs).
+/// Builds a plan from steps given as (ID, `skill/action`, inputs).
 pub fn plan(steps: &[(&str, &str, Value)]) -> Plan {
     let catalogue = catalogue();
     let mut steps: Vec<PlanStep> = steps

@@ -1,4 +1,4 @@
-//! Verification answers any input with findings, and never with a panic.
+//! Verification returns findings for any input and never panics.
 
 use contracts::{bundle::Trust, manifest::SkillManifest, time::Timestamp};
 use proptest::{
@@ -14,7 +14,7 @@ use skills::{
 
 use crate::foreign::FOREIGN;
 
-/// Tests the same random inputs in each run.
+/// Checks a property, using the same random inputs in every run.
 #[track_caller]
 fn always<S: Strategy>(cases: u32, strategy: S, holds: impl Fn(S::Value)) {
     let config = Config {
@@ -65,7 +65,7 @@ fn json() -> impl Strategy<Value = Value> {
     })
 }
 
-/// A manifest of the table, with other values in some places.
+/// Generates a manifest from the table with the values at some paths replaced.
 fn manifest() -> impl Strategy<Value = Value> {
     const PLACES: &[&str] = &[
         "/schemaVersion",
@@ -108,7 +108,7 @@ fn manifest() -> impl Strategy<Value = Value> {
 }
 
 #[test]
-fn any_manifest_is_answered_and_read_as_it_was_written() {
+fn any_manifest_is_verified_without_panicking_and_round_trips() {
     let now: Timestamp = "2031-03-01T12:00:00Z".parse().unwrap();
     let (key, version) = ("acme.weather".parse().unwrap(), "2.1.0".parse().unwrap());
     always(1500, manifest(), |value| {
@@ -145,7 +145,7 @@ fn any_document_has_one_canonical_form_or_none() {
 }
 
 #[test]
-fn the_order_of_any_keys_is_one() {
+fn key_order_is_antisymmetric_and_transitive() {
     let keys = prop::collection::vec(text(), 3);
     always(5000, keys, |keys| {
         let (a, b, c) = (&keys[0], &keys[1], &keys[2]);
@@ -162,7 +162,7 @@ fn the_order_of_any_keys_is_one() {
 }
 
 #[test]
-fn any_text_is_a_key_or_none() {
+fn parsing_any_string_as_a_key_never_panics() {
     always(5000, text(), |text| {
         let _ = public_key_from_text(&text);
         let _ = private_key_from_pem(&text);
@@ -179,9 +179,9 @@ fn any_text_is_a_key_or_none() {
     });
 }
 
-/// Keys and signatures of the table, with single bytes changed, removed and inserted.
+/// Uses keys and signatures from the table, with single bytes changed, removed or inserted.
 #[test]
-fn any_spoilt_key_or_signature_is_answered() {
+fn a_corrupted_key_or_signature_never_causes_a_panic() {
     let now: Timestamp = "2031-03-01T12:00:00Z".parse().unwrap();
     let (key, version) = ("acme.weather".parse().unwrap(), "2.1.0".parse().unwrap());
     let spoilt = (

@@ -1,5 +1,5 @@
-//! Compares the canonical form with the output of JavaScript for the same input. `vectors/make.js`
-//! wrote the vectors.
+//! Compares the canonical form with JavaScript's output for the same input. `vectors/make.js` generated the
+//! vectors.
 
 use contracts::{canonical::Digest, manifest::SkillManifest};
 use serde::Deserialize;
@@ -44,7 +44,7 @@ fn keys_are_ordered_as_locale_compare_orders_them() {
     let order = vectors().order;
     for (position, left) in order.iter().enumerate() {
         for (other, right) in order.iter().enumerate() {
-            // Array indices do not keep the order that keys are sorted into.
+            // Keys that are array indices do not keep their sorted order.
             if left.parse::<u32>().is_err() && right.parse::<u32>().is_err() {
                 let expected = Ok(position.cmp(&other));
                 assert_eq!(compare(left, right), expected, "{left:?} against {right:?}");
@@ -83,7 +83,7 @@ fn the_signature_is_not_part_of_what_is_signed() {
 }
 
 #[test]
-fn a_signature_by_node_holds_for_our_bytes() {
+fn a_signature_from_node_verifies_against_our_canonical_bytes() {
     for vector in vectors().signatures {
         let key = skills::key::public_key_from_text(&vector.public_key_pem).unwrap();
         let signature = base64::Engine::decode(
@@ -97,7 +97,7 @@ fn a_signature_by_node_holds_for_our_bytes() {
 }
 
 #[test]
-fn keys_without_an_order_that_all_agree_on_are_refused_with_their_place() {
+fn keys_with_an_ambiguous_order_are_rejected_with_their_path() {
     let refused = |left: &str, right: &str, unsettled| {
         let value = json!({ "a": [{ left: 1, right: 2 }] });
         let (path, left, right) = ("/a/0".to_owned(), left.to_owned(), right.to_owned());
@@ -127,7 +127,7 @@ fn an_integer_that_javascript_would_round_keeps_its_digits() {
 }
 
 #[test]
-fn the_order_of_members_in_the_source_does_not_matter() {
+fn the_order_of_fields_in_the_source_does_not_matter() {
     let one: Value = serde_json::from_str(r#"{"b":{"y":1,"x":2},"a":[]}"#).unwrap();
     let other: Value = serde_json::from_str(r#"{ "a": [], "b": {"x": 2, "y": 1} }"#).unwrap();
     assert_eq!(json_bytes(&one), json_bytes(&other));

@@ -1,4 +1,4 @@
-//! A valid manifest, and the findings after a test has spoilt it.
+//! A valid manifest, and helpers that check the findings after a test invalidates it.
 
 use contracts::bundle::{Trust, TrustedKey, TrustedPublisher};
 use contracts::ids::{SkillKey, SkillVersion};
@@ -9,7 +9,7 @@ use skills::key::{keygen, public_key_text};
 use skills::signature::{Validity, sign};
 use skills::verify::{Request, Runtime, verify_on};
 
-/// A valid request, until a test spoils it.
+/// A valid request that a test can modify.
 pub struct Case {
     /// The manifest before it is signed.
     pub manifest: Value,
@@ -105,8 +105,7 @@ pub fn in_order() -> Case {
 impl Case {
     pub fn verified(&self) -> VerificationReport {
         let unsigned: SkillManifest = serde_json::from_value(self.manifest.clone()).unwrap();
-        // A manifest without a canonical form cannot be signed, so it gets the signature of a
-        // different one.
+        // A manifest without a canonical form cannot be signed, so it gets the signature of a different manifest.
         let signed = sign(&unsigned, &keygen(self.signer), self.validity).unwrap_or_else(|_| {
             let plain = SkillManifest {
                 metadata: Optional::Absent,
@@ -149,7 +148,7 @@ pub fn check(spoil: impl FnOnce(&mut Case), expected: &[&str]) {
     assert_eq!(report.verified, expected.is_empty());
 }
 
-/// Runs `check` for a change of one member of the manifest before it is signed.
+/// Runs `check` with one manifest field changed before signing.
 #[track_caller]
 pub fn check_manifest(pointer: &str, value: Value, expected: &[&str]) {
     check(

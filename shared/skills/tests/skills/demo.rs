@@ -56,7 +56,7 @@ fn manifests() -> Vec<SkillManifest> {
         .collect()
 }
 
-/// The catalogue after the four skills were installed.
+/// Returns the catalog with the four skills installed.
 fn catalogue() -> Catalogue {
     let workspace: WorkspaceId = "demo".parse().unwrap();
     let key = keygen([1; 32]);
@@ -132,7 +132,7 @@ fn catalogue() -> Catalogue {
     catalogue
 }
 
-/// The plan of an intent, or the codes of its findings.
+/// Returns the plan of an intent, or the codes of its findings.
 fn compiled(intent: &str) -> Result<Plan, Vec<String>> {
     let intent = read(intent);
     let workspace = "demo".parse().unwrap();
@@ -175,7 +175,7 @@ fn the_manifests_describe_this_worker() {
 }
 
 #[test]
-fn the_intents_compile_or_fail_as_they_are_told_to() {
+fn the_intents_compile_or_fail_as_the_demo_expects() {
     for intent in read("demo.json")["intents"].as_array().unwrap() {
         let file = intent["file"].as_str().unwrap();
         match (compiled(file), intent["expect"].get("findings")) {

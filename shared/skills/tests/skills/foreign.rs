@@ -1,5 +1,5 @@
-//! Manifests signed by another implementation. `foreign/make.mjs` wrote the table with nothing but
-//! Node.js, so its keys, signatures and canonical bytes do not come from this code.
+//! Manifests signed by an independent implementation. `foreign/make.mjs` generated the table using only Node.js, so
+//! its keys, signatures and canonical bytes do not come from this code.
 
 use std::{collections::BTreeMap, path::PathBuf, process::Command, sync::LazyLock};
 
@@ -40,13 +40,13 @@ pub struct Case {
     pub manifest: Value,
     /// `None` if the manifest has no canonical form.
     digest: Option<Digest>,
-    /// Absent if the control plane is this build.
+    /// Absent if the case uses the version of this build.
     #[serde(default)]
     contracts_spec: Optional<String>,
     #[serde(default)]
     control_plane: Optional<String>,
     capabilities: Option<[String; 0]>,
-    /// The sorted codes of the findings. A code appears as often as it is found.
+    /// The sorted codes of the findings, with one entry per finding.
     expected: Vec<String>,
 }
 
@@ -56,7 +56,7 @@ struct Malformed {
     manifest: Value,
 }
 
-/// Spellings of one key.
+/// Different encodings of the same key.
 #[derive(Deserialize)]
 struct Good {
     algorithm: String,
@@ -73,13 +73,13 @@ pub static FOREIGN: LazyLock<Foreign> =
     LazyLock::new(|| serde_json::from_str(include_str!("foreign/cases.json")).unwrap());
 
 impl Foreign {
-    /// The text of an invalid key.
+    /// Returns the text of the named invalid key.
     pub fn bad(&self, name: &str) -> &str {
         &self.bad.iter().find(|bad| bad.name == name).unwrap().text
     }
 }
 
-/// The value that the case states for the control plane, or else the value of this build.
+/// Returns the value that the case specifies for the control plane, or else the value of this build.
 fn stated<'a>(said: &'a Optional<String>, here: Option<&'a str>) -> Option<&'a str> {
     match said {
         Optional::Absent => here,
@@ -120,7 +120,10 @@ fn each_manifest_has_exactly_the_codes_that_the_table_expects() {
         let mut found: Vec<_> = report.issues.iter().map(|issue| &issue.code).collect();
         found.sort();
         if found != case.expected.iter().collect::<Vec<_>>() {
-            wrong.push(format!("{}: {:?} is {report:#?}", case.name, case.expected));
+            wrong.push(format!(
+                "{}: expected {:?}, found {report:#?}",
+                case.name, case.expected
+            ));
         }
         assert_eq!(report.verified, case.expected.is_empty());
         let none_of = |codes: &[Code]| {
@@ -138,7 +141,7 @@ fn each_manifest_has_exactly_the_codes_that_the_table_expects() {
 }
 
 #[test]
-fn every_code_of_the_contract_comes_alone_and_together() {
+fn every_code_of_the_contract_occurs_both_alone_and_with_others() {
     let mut alone: BTreeMap<&str, usize> = BTreeMap::new();
     let mut together = alone.clone();
     for case in &FOREIGN.cases {
@@ -151,20 +154,20 @@ fn every_code_of_the_contract_comes_alone_and_together() {
         }
     }
     for code in Code::ALL.iter().map(|code| code.as_str()) {
-        assert!(alone.contains_key(code), "{code} never comes alone");
+        assert!(alone.contains_key(code), "{code} never occurs alone");
         assert!(
             together.contains_key(code),
-            "{code} never comes with another"
+            "{code} never occurs with another code"
         );
     }
 }
 
 #[test]
-fn the_digest_is_that_of_the_bytes_that_were_signed() {
+fn the_digest_covers_exactly_the_signed_bytes() {
     for case in &FOREIGN.cases {
         let manifest: SkillManifest = serde_json::from_value(case.manifest.clone()).unwrap();
         assert_eq!(digest(&manifest).ok(), case.digest, "{}", case.name);
-        // Nothing that was signed is dropped or written differently.
+        // No signed content is dropped or serialized differently.
         let again = serde_json::to_value(&manifest).unwrap();
         let without_instants = |mut value: Value| {
             if let Some(signature) = value["signature"].as_object_mut() {
@@ -190,7 +193,7 @@ fn the_digest_is_that_of_the_bytes_that_were_signed() {
 }
 
 #[test]
-fn what_is_no_manifest_is_not_read_as_one() {
+fn a_malformed_manifest_fails_to_parse() {
     for malformed in &FOREIGN.malformed {
         let read = serde_json::from_value::<SkillManifest>(malformed.manifest.clone());
         assert!(read.is_err(), "{}", malformed.name);
@@ -198,7 +201,7 @@ fn what_is_no_manifest_is_not_read_as_one() {
 }
 
 #[test]
-fn a_manifest_that_was_cut_off_is_not_read() {
+fn a_truncated_manifest_fails_to_parse() {
     let whole = FOREIGN.cases[0].manifest.to_string();
     for (end, _) in whole.char_indices() {
         assert!(serde_json::from_str::<SkillManifest>(&whole[..end]).is_err());
@@ -206,7 +209,7 @@ fn a_manifest_that_was_cut_off_is_not_read() {
 }
 
 #[test]
-fn keys_are_told_apart_by_their_bytes() {
+fn keys_are_compared_by_their_bytes() {
     let mut seen: Vec<skills::key::PublicKey> = Vec::new();
     for good in &FOREIGN.good {
         let key = public_key_from_text(&good.texts[0]).unwrap();
@@ -248,9 +251,9 @@ fn keys_are_ordered_as_locale_compare_orders_them_or_not_at_all() {
     assert!(settled * 10 > FOREIGN.order.len() * 8, "{settled}");
 }
 
-/// Node.js confirms every case of the table, if it is installed.
+/// If Node.js is installed, it confirms every case in the table.
 #[test]
-fn the_table_is_what_node_would_write() {
+fn the_table_matches_what_node_generates() {
     let script = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/skills/foreign/make.mjs");
     match Command::new("node").arg(script).arg("--check").output() {
         Ok(output) => assert!(
@@ -258,6 +261,6 @@ fn the_table_is_what_node_would_write() {
             "{}",
             String::from_utf8_lossy(&output.stderr)
         ),
-        Err(_) => eprintln!("node is not installed: the table stands as it was written"),
+        Err(_) => eprintln!("node is not installed: skipping the check of the table"),
     }
 }

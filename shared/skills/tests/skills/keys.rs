@@ -20,7 +20,7 @@ fn private_keys_are_written_as_node_writes_them() {
 }
 
 #[test]
-fn the_three_spellings_of_a_public_key_are_one_key() {
+fn the_three_encodings_of_a_public_key_are_equal() {
     for vector in vectors().signatures {
         let key = public_key_from_text(&vector.public_key_spki).unwrap();
         assert_eq!(public_key_from_text(&vector.public_key_pem).unwrap(), key);
@@ -33,7 +33,7 @@ fn the_three_spellings_of_a_public_key_are_one_key() {
 }
 
 #[test]
-fn what_is_no_key_is_told_why() {
+fn an_invalid_key_is_rejected_with_the_reason() {
     let why = |text: &str| public_key_from_text(text).unwrap_err().to_string();
     let weak = STANDARD.encode([0; 32]);
     assert_eq!(public_key_from_text(&weak), Err(InvalidPublicKey::Weak));
@@ -50,11 +50,11 @@ fn what_is_no_key_is_told_why() {
         );
     }
     let of = |name: &str| FOREIGN.bad(name);
-    assert!(why(of("PKCS #1")).contains("holds a `RSA PUBLIC KEY`"));
-    assert!(why(of("a certificate")).contains("holds a `CERTIFICATE`"));
-    assert!(why(of("P-256")).contains("1.2.840.10045.2.1 are not supported"));
-    assert!(why(of("RSA of 1024 bits")).ends_with("2048 to 8192 bits, not 1024"));
-    assert!(why(of("RSA of 8193 bits")).ends_with("not 8193"));
+    assert!(why(of("PKCS #1")).contains("contains a `RSA PUBLIC KEY`"));
+    assert!(why(of("a certificate")).contains("contains a `CERTIFICATE`"));
+    assert!(why(of("P-256")).contains("unsupported key algorithm 1.2.840.10045.2.1"));
+    assert!(why(of("RSA of 1024 bits")).ends_with("2048 to 8192 bits, but has 1024"));
+    assert!(why(of("RSA of 8193 bits")).ends_with("but has 8193"));
     assert!(why(of("RSA with exponent 3")).contains("65537"));
     assert!(why(of("RSA with an even modulus")).contains("even"));
     assert!(why(of("RSA-PSS with parameters")).contains("parameters"));

@@ -1,4 +1,4 @@
-//! Rules that a new manifest must meet, but an installed one need not.
+//! Rules that apply to new manifests but not to installed ones.
 
 use contracts::{manifest::SkillManifest, plan::Finding};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use skills::review::{complete, placed, review};
 
 use crate::case::in_order;
 
-/// A manifest whose amount is at the place that it names.
+/// Returns a manifest whose amount pointers refer to declared inputs.
 fn sound() -> Value {
     let mut manifest = in_order().manifest;
     manifest["metadata"]["actions"]["refund"]["input"] = json!({
@@ -44,12 +44,12 @@ fn warned(pointer: &str, value: Value, expected: &[&str]) {
 }
 
 #[test]
-fn a_sound_manifest_is_no_occasion_for_words() {
+fn a_valid_manifest_produces_no_warnings() {
     warned("/metadata/description", json!("orders"), &[]);
 }
 
 #[test]
-fn a_manifest_may_ask_for_no_more_than_a_draft() {
+fn a_manifest_has_the_same_retry_and_timeout_limits_as_a_draft() {
     let retry = "/metadata/actions/refund/retry";
     let no_end = json!({ "maxAttempts": 4_000_000_000_u32, "backoffMs": 0, "backoffMsMax": 0 });
     refused(
@@ -72,7 +72,7 @@ fn a_manifest_may_ask_for_no_more_than_a_draft() {
 }
 
 #[test]
-fn names_that_are_nearly_known_are_faults_and_those_of_others_are_not() {
+fn misspelled_fields_are_errors_and_other_unknown_fields_are_warnings() {
     refused("/metadata/playbook", json!({}), &[]);
     let mut manifest = sound();
     let metadata = manifest["metadata"].as_object_mut().unwrap();
@@ -89,7 +89,7 @@ fn names_that_are_nearly_known_are_faults_and_those_of_others_are_not() {
 }
 
 #[test]
-fn every_fault_of_an_action_is_told_at_once() {
+fn all_errors_in_an_action_are_reported_together() {
     let action = json!({
         "inputs": {}, "output": {}, "effect": "mony", "risk": "low", "retry": { "maxAttemps": 2 },
     });
@@ -106,7 +106,7 @@ fn every_fault_of_an_action_is_told_at_once() {
 }
 
 #[test]
-fn an_amount_stands_among_the_inputs() {
+fn an_amount_must_refer_to_declared_inputs() {
     let minor = "/metadata/actions/refund/amount/minor";
     let currency = "/metadata/actions/refund/amount/currency";
     refused(
@@ -125,7 +125,7 @@ fn an_amount_stands_among_the_inputs() {
         &["INVALID_VALUE /metadata/actions/refund/amount/currency"],
     );
     let input = "/metadata/actions/refund/input";
-    // An author who lists some inputs and leaves others open has no particular other input in mind.
+    // If a schema lists some inputs and allows others, its author did not intend any particular unlisted input.
     let open = json!({ "properties": { "amount": {}, "ccy": {} } });
     refused(
         input,
@@ -139,7 +139,7 @@ fn an_amount_stands_among_the_inputs() {
 }
 
 #[test]
-fn what_policies_see_stands_among_the_inputs() {
+fn values_visible_to_policies_must_refer_to_declared_inputs() {
     let visible = "/metadata/actions/refund/visible";
     warned(
         visible,
@@ -159,7 +159,7 @@ fn what_policies_see_stands_among_the_inputs() {
 }
 
 #[test]
-fn money_without_an_amount_is_worth_a_word() {
+fn a_money_action_without_an_amount_produces_a_warning() {
     warned(
         "/metadata/actions/refund/amount",
         Value::Null,
@@ -168,7 +168,7 @@ fn money_without_an_amount_is_worth_a_word() {
 }
 
 #[test]
-fn a_playbook_that_cannot_be_used_is_told_before_anybody_uses_it() {
+fn an_unusable_playbook_is_reported_before_it_is_used() {
     let draft = json!({ "steps": [
         { "id": "a", "uses": "acme.orders/refnd", "timeoutMs": { "$param": "/ms" } },
         { "id": "b", "uses": "acme.mail/send", "nedds": [], "when": "steps.a.output >", "with": {
@@ -195,7 +195,7 @@ fn a_playbook_that_cannot_be_used_is_told_before_anybody_uses_it() {
 }
 
 #[test]
-fn a_complete_review_has_each_fault_once() {
+fn a_complete_review_reports_each_error_once() {
     let mut manifest = sound();
     manifest["schemaVersion"] = json!("2");
     manifest["skill"]["entryPoint"] = json!("nats:Orders");

@@ -7,7 +7,7 @@ use skills::key::{keygen, public_key_text};
 use std::collections::BTreeSet;
 
 #[test]
-fn the_artifact_is_the_one_that_was_signed() {
+fn the_artifact_must_match_the_signed_digest() {
     check(
         |case| case.artifact_digest = "sha256:AB",
         &["ARTIFACT_DIGEST_MISMATCH"],
@@ -15,7 +15,7 @@ fn the_artifact_is_the_one_that_was_signed() {
 }
 
 #[test]
-fn an_unsigned_manifest_is_refused() {
+fn an_unsigned_manifest_is_rejected() {
     check(
         |case| {
             case.tamper = |manifest| {
@@ -27,7 +27,7 @@ fn an_unsigned_manifest_is_refused() {
 }
 
 #[test]
-fn a_change_after_signing_is_found() {
+fn a_change_after_signing_is_detected() {
     for tamper in [
         (|m| m["metadata"]["actions"]["refund"]["effect"] = json!("read")) as fn(&mut Value),
         |m| m["publisher"]["repositoryUrl"] = json!("https://example.com"),
@@ -39,13 +39,13 @@ fn a_change_after_signing_is_found() {
 }
 
 #[test]
-fn only_a_whole_ed25519_signature_counts() {
+fn a_malformed_ed25519_signature_is_rejected() {
     for tamper in [
         (|m| m["signature"]["algorithm"] = json!("rsa-pss-sha256")) as fn(&mut Value),
         |m| m["signature"]["signature"] = json!("AAAA"),
         |m| m["signature"]["signature"] = json!("not base64"),
         |m| m["signature"]["publicKey"] = json!("AAAA"),
-        // The identity point, for which a signature of zeros satisfies the plain equation.
+        // The identity point, for which an all-zero signature satisfies the basic verification equation.
         |m| {
             m["signature"]["publicKey"] = json!("AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=");
         },
@@ -55,7 +55,7 @@ fn only_a_whole_ed25519_signature_counts() {
 }
 
 #[test]
-fn a_signature_ends_when_it_says_so() {
+fn a_signature_expires_at_its_expiration_time() {
     check(
         |case| case.validity.expires_at = Some(at(NOW)),
         &["SIGNATURE_EXPIRED"],
@@ -67,7 +67,7 @@ fn a_signature_ends_when_it_says_so() {
 }
 
 #[test]
-fn a_signature_from_the_future_is_refused_beyond_the_skew_of_clocks() {
+fn a_signature_from_the_future_is_rejected_beyond_the_allowed_clock_skew() {
     check(
         |case| case.validity.issued_at = Some(at("2030-06-01T12:06:00Z")),
         &["SIGNATURE_INVALID"],
@@ -87,7 +87,7 @@ fn an_empty_trust_document_trusts_nobody() {
 }
 
 #[test]
-fn another_publisher_is_not_trusted_with_a_trusted_key() {
+fn a_trusted_key_does_not_make_another_publisher_trusted() {
     check_manifest("/publisher/id", json!("evil"), &["PUBLISHER_UNTRUSTED"]);
 }
 
@@ -102,7 +102,7 @@ fn a_key_is_trusted_by_its_bytes_only() {
         |case| case.trust.publishers[0].keys[0].public_key = "a name".to_owned(),
         &["KEY_UNTRUSTED"],
     );
-    // The name of a trusted key proves nothing.
+    // The ID of a trusted key proves nothing.
     check(
         |case| {
             case.signer = [8; 32];
@@ -110,7 +110,7 @@ fn a_key_is_trusted_by_its_bytes_only() {
         },
         &["KEY_UNTRUSTED"],
     );
-    // A signature by another key does not hold if it names the trusted key.
+    // A signature made with another key is invalid even if it claims the trusted key.
     check(
         |case| {
             case.signer = [8; 32];
@@ -124,7 +124,7 @@ fn a_key_is_trusted_by_its_bytes_only() {
 }
 
 #[test]
-fn a_retired_key_is_not_trusted_whatever_the_signature_says_of_its_age() {
+fn a_retired_key_is_untrusted_regardless_of_the_signature_date() {
     check(
         |case| {
             case.trust.publishers[0].keys = vec![trusted(SIGNER, Some("2030-06-01T11:59:59Z"))];
@@ -139,7 +139,7 @@ fn a_retired_key_is_not_trusted_whatever_the_signature_says_of_its_age() {
 }
 
 #[test]
-fn an_old_trust_document_reads_and_writes_as_before() {
+fn an_old_trust_document_round_trips_unchanged() {
     let old = json!({ "publishers": [{
         "id": "acme",
         "provenances": ["ci:acme/orders"],
@@ -151,7 +151,7 @@ fn an_old_trust_document_reads_and_writes_as_before() {
 }
 
 #[test]
-fn provenance_is_accepted_as_written_or_not_at_all() {
+fn provenance_must_match_exactly() {
     check(
         |case| case.trust.publishers[0].provenances = BTreeSet::new(),
         &["PROVENANCE_UNTRUSTED"],

@@ -10,7 +10,7 @@ use skills::signature::{Validity, sign};
 use skills::verify::{Request, Runtime, verify};
 
 #[test]
-fn a_manifest_in_order_is_verified() {
+fn a_valid_manifest_is_verified() {
     check(|_| (), &[]);
     let report = in_order().verified();
     assert!(report.signature_verified && report.publisher_trusted && report.compatibility_verified);
@@ -29,7 +29,7 @@ fn a_manifest_may_be_as_short_as_the_contract_allows() {
 }
 
 #[test]
-fn every_finding_comes_at_once_in_the_order_of_the_checks() {
+fn all_findings_are_reported_together_in_the_order_of_the_checks() {
     check(
         |case| {
             case.manifest["schemaVersion"] = json!("2.0.0");
@@ -53,18 +53,18 @@ fn every_finding_comes_at_once_in_the_order_of_the_checks() {
 }
 
 #[test]
-fn an_unknown_schema_version_is_refused() {
+fn an_unknown_schema_version_is_rejected() {
     check_manifest("/schemaVersion", json!("1.0"), &["SCHEMA_VERSION_INVALID"]);
 }
 
 #[test]
-fn the_manifest_is_of_the_skill_that_was_asked_for() {
+fn the_manifest_must_match_the_requested_skill() {
     check(|case| case.key = "acme.other", MANIFEST);
     check(|case| case.version = "1.2.1", MANIFEST);
 }
 
 #[test]
-fn nobody_installs_a_skill_of_the_control_plane() {
+fn core_skills_cannot_be_installed() {
     for key in ["core.echo", "core"] {
         check(
             |case| {
@@ -111,7 +111,7 @@ fn only_a_relative_nats_name_is_an_entry_point() {
 }
 
 #[test]
-fn an_action_needs_schemas_that_compile_by_themselves() {
+fn an_action_requires_valid_self_contained_schemas() {
     for schema in [
         json!({ "type": "objekt" }),
         json!({ "$ref": "https://example.com/order.json" }),
@@ -127,10 +127,9 @@ fn an_action_needs_schemas_that_compile_by_themselves() {
     check_manifest("/metadata/actions/refund/input", json!(true), &[]);
 }
 
-/// An installation that older rules refused is refused again when it is derived again by those
-/// rules.
+/// An installation that older rules rejected is rejected again when it is replayed with those rules.
 #[test]
-fn a_schema_that_looks_around_is_taken_since_rules_2() {
+fn a_pattern_with_lookaround_is_accepted_since_rules_2() {
     for (rules, expected) in [(1, MANIFEST), (2, &[])] {
         let spoil = |case: &mut Case| {
             case.runtime = Runtime::of_rules(rules);
@@ -155,7 +154,7 @@ fn a_manifest_may_have_more_patterns_than_one_schema_since_rules_3() {
 }
 
 #[test]
-fn metadata_is_understood_or_refused() {
+fn invalid_values_in_known_metadata_fields_are_rejected() {
     check_manifest("/metadata", json!({ "their": ["own"] }), &[]);
     check_manifest(
         "/metadata/actions/refund/effect",
@@ -167,7 +166,7 @@ fn metadata_is_understood_or_refused() {
 }
 
 #[test]
-fn amounts_are_found_by_json_pointers() {
+fn amount_locations_must_be_json_pointers() {
     for pointer in ["amount", "/a~2", "/a~"] {
         check_manifest(
             "/metadata/actions/refund/amount/minor",
@@ -188,7 +187,7 @@ fn amounts_are_found_by_json_pointers() {
 }
 
 #[test]
-fn limits_let_a_step_run_and_end() {
+fn invalid_timeouts_retries_and_visible_inputs_are_rejected() {
     check_manifest("/metadata/actions/refund/timeoutMs", json!(0), MANIFEST);
     for visible in [
         json!({ "customer": "customer" }),
@@ -211,7 +210,7 @@ fn limits_let_a_step_run_and_end() {
 }
 
 #[test]
-fn a_playbook_cannot_claim_every_text_and_has_steps() {
+fn a_playbook_must_have_steps_and_must_not_match_every_text() {
     check_manifest(
         "/metadata/playbooks/refund/phrases",
         json!(["refund", ""]),
@@ -257,7 +256,7 @@ fn files_stay_inside_the_artifact() {
 }
 
 #[test]
-fn texts_that_are_compared_are_there() {
+fn the_provenance_and_artifact_digest_must_not_be_empty() {
     check_manifest(
         "/publisher/provenance",
         json!(""),
@@ -273,7 +272,7 @@ fn texts_that_are_compared_are_there() {
 }
 
 #[test]
-fn what_has_no_canonical_form_is_not_verified() {
+fn a_manifest_without_a_canonical_form_is_rejected() {
     for metadata in [
         json!({ "actions": {}, "名前": 1, "住所": 2 }),
         json!({ "own": { "é": 1, "e\u{301}": 2 } }),
@@ -292,12 +291,13 @@ fn a_schema_may_have_64_bit_bounds_since_rules_3() {
     let rejected = skills::canonical::canonical_bytes_in(before, &manifest).unwrap_err();
     assert_eq!(
         rejected.to_string(),
-        "`/metadata/actions/refund/input/maximum`: 9223372036854775807 cannot be represented exactly; write it as a string"
+        "`/metadata/actions/refund/input/maximum`: 9223372036854775807 cannot be represented exactly: write \
+         it as a string"
     );
 }
 
 #[test]
-fn versions_that_are_too_old_too_new_or_unknown() {
+fn versions_that_are_too_old_too_new_or_unknown_are_rejected() {
     let spec = "/compatibility/contractsSpec";
     let plane = "/compatibility/controlPlaneFeature";
     check_manifest(
@@ -332,7 +332,7 @@ fn versions_that_are_too_old_too_new_or_unknown() {
 }
 
 #[test]
-fn capabilities_that_are_not_there() {
+fn missing_capabilities_are_reported() {
     let needed = "/compatibility/requiredCapabilities";
     check_manifest(
         needed,
@@ -346,7 +346,7 @@ fn capabilities_that_are_not_there() {
 }
 
 #[test]
-fn the_shipped_runtime_is_what_verify_uses() {
+fn verify_uses_the_runtime_of_this_build() {
     let case = in_order();
     let manifest: SkillManifest = serde_json::from_value(case.manifest.clone()).unwrap();
     let manifest = sign(&manifest, &keygen(SIGNER), Validity::default()).unwrap();
@@ -360,7 +360,7 @@ fn the_shipped_runtime_is_what_verify_uses() {
 }
 
 #[test]
-fn messages_are_for_people() {
+fn findings_have_readable_messages() {
     let mut case = in_order();
     case.manifest["skill"]["entryPoint"] = json!("https://example.com");
     case.trust.publishers.clear();
@@ -373,7 +373,7 @@ fn messages_are_for_people() {
     assert_eq!(
         messages,
         [
-            "entry points `https:` are not supported yet; use `nats:<name>`",
+            "the entry point scheme `https:` is not supported yet: use `nats:<name>`",
             "publisher `acme` is not in the trust document of the active policy",
         ]
     );
