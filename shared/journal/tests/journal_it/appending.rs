@@ -1,4 +1,4 @@
-//! Appending events, and loading them.
+//! Appending and loading events.
 
 use std::{sync::Arc, time::Duration};
 
@@ -68,7 +68,7 @@ pub async fn an_append_that_is_repeated_is_recognised_by_its_bytes(world: &World
         assert_eq!(journal.append(envelope).await.unwrap(), first);
         assert_eq!(other.append(envelope).await.unwrap(), first);
     }
-    // The same holds after later events are stored.
+    // This still holds after later events have been stored.
     let again = other.append(&events[0]).await.unwrap();
     let stored = journal.load(&aggregate, Read::Confirmed).await.unwrap();
     assert_eq!(stored.len(), 3);
@@ -136,7 +136,7 @@ pub async fn several_events_are_stored_up_to_the_first_that_is_refused(world: &W
     assert_eq!(count(&*journal, &aggregate).await, 4);
 }
 
-/// If the events are sent at once, the later ones may reach the broker before the refusal.
+/// When the events are pipelined, the later ones may reach the broker before the rejection is received.
 pub async fn no_event_is_stored_behind_one_that_is_refused(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
@@ -242,7 +242,7 @@ pub async fn what_was_before_an_event_is_all_of_it_or_less(world: &World) {
         let before = journal.before(&aggregate, version).await.unwrap();
         assert!(before.len() < usize::try_from(version).unwrap());
         assert_eq!(before, all[..before.len()]);
-        // A replica may lack the latest events, and `before` may return nothing for a long history.
+        // A replica may be missing the latest events, and `before` may return nothing for a long history.
         if version <= 16 && !matches!(world, World::Three { .. }) {
             assert_eq!(before.len() + 1, usize::try_from(version).unwrap());
         }
@@ -267,7 +267,7 @@ pub async fn a_hole_and_a_broken_chain_are_faults(world: &World) {
     let events = history(&aggregate, 4);
     append_each(&*journal, &events[..2]).await;
     journal.append(&events[3]).await.unwrap();
-    // A confirmed read is needed, because a replica may lack the last event.
+    // A confirmed read is required, because a replica may be missing the last event.
     let hole = journal.load(&aggregate, Read::Confirmed).await.unwrap_err();
     assert!(matches!(
         hole,
@@ -325,7 +325,8 @@ pub async fn a_history_is_read_in_pages_of_some_events_and_bytes(world: &World) 
     assert_eq!(all, whole);
     assert!(lengths.iter().all(|length| *length <= PAGE_EVENTS_MAX));
 
-    // Some payloads are stored inline and some separately. A page exceeds its size by one event at most.
+    // Some payloads are stored inline and some in the object store. A page exceeds its size limit by at most one
+    // event.
     let large = execution();
     let (mut head, mut envelopes) = (None::<Head>, Vec::new());
     for number in 0..24 {
@@ -342,7 +343,7 @@ pub async fn a_history_is_read_in_pages_of_some_events_and_bytes(world: &World) 
     let largest = lengths.iter().max().unwrap();
     assert!(*largest <= PAGE_BYTES / 150_000 + 1, "{lengths:?}");
 
-    // Events that do not follow the given head are a fault.
+    // It is an error if the events do not follow the given head.
     let other = all[3].1.head();
     let wrong = Head {
         hash: other.hash,
@@ -367,8 +368,8 @@ pub async fn a_history_is_read_in_pages_of_some_events_and_bytes(world: &World) 
     assert_eq!(fault, Fault::Forked { version });
 }
 
-/// The broker closes a connection on which more than 64 MiB wait. A verifier that reads the histories for all
-/// steps of one plan could reach this amount.
+/// The broker closes a connection that has more than 64 MiB pending. A verifier that reads the histories for all
+/// steps of one plan could reach this limit.
 pub async fn many_large_histories_are_read_at_once(world: &World) {
     let journal = world.journal().await;
     let (large, text) = (execution(), "x".repeat(200_000));
@@ -423,7 +424,7 @@ pub async fn a_large_payload_is_kept_apart_and_comes_back(world: &World) {
     assert_eq!(entries[0].raw.payload, first.payload);
     assert_eq!(entries[0].recorded.as_ref().unwrap(), &one);
 
-    // A writer that forgot to store the payload separately gets an error.
+    // Appending a large payload without a `ce-dataref` is an error.
     let mut attributes = one.attributes;
     attributes.data_ref = None;
     let unsealed = Envelope {
@@ -453,7 +454,7 @@ pub async fn objects_are_kept_under_their_digest(world: &World) {
 pub async fn store_raw(world: &World, aggregate: &contracts::subject::AggregateId, raw: Raw) {
     let Some(client) = world.raw_client().await else {
         let World::Memory(memory) = world else {
-            panic!("only memory has no client");
+            panic!("only the in-memory log has no client");
         };
         let stream = world.journal().await.stream_count().stream_of(aggregate);
         memory.store_raw(stream, raw);

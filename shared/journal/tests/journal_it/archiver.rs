@@ -38,7 +38,7 @@ pub const STREAM: StreamId = StreamId::Log(0);
 
 fn url(world: &World) -> String {
     match world {
-        World::Memory(_) => panic!("a broker was asked for"),
+        World::Memory(_) => panic!("this test requires a broker"),
         World::One { server, .. } => server.url(),
         World::Three { cluster, .. } => cluster.url(),
     }
@@ -48,7 +48,7 @@ pub async fn archiver_of(world: &World) -> Archiver {
     archiver(&url(world), world.journal().await.stream_count()).await
 }
 
-/// Sends a request to the broker's API as a user without a service.
+/// Sends a request to the broker's API directly, without going through a service.
 async fn ask(world: &World, operation: &str, request: Value) -> Value {
     let client = world.raw_client().await.unwrap();
     let request = if request.is_null() {
@@ -66,8 +66,7 @@ async fn archived_messages(world: &World) -> u64 {
     info["state"]["messages"].as_u64().unwrap()
 }
 
-/// Writes executions of five events each, until they fill the given number of windows and at least one event
-/// more.
+/// Writes executions of five events each until they exceed the given number of windows by at least one event.
 pub async fn written(world: &World, windows: u64) -> Vec<(AggregateId, Vec<Position>)> {
     let journal = world.journal().await;
     let mut all = Vec::new();
@@ -105,7 +104,7 @@ pub async fn run(archiver: &Archiver) -> u64 {
 }
 
 #[tokio::test]
-async fn windows_are_purged_together_that_follow_each_other() {
+async fn only_consecutive_windows_are_purged_together() {
     let world = World::one_server(1).await;
     written(&world, 3).await;
     let archiver = archiver_of(&world).await;
@@ -128,7 +127,7 @@ async fn windows_are_purged_together_that_follow_each_other() {
 }
 
 #[tokio::test]
-async fn a_window_sealed_again_is_sealed_once() {
+async fn sealing_a_window_is_idempotent() {
     let world = World::one_server(1).await;
     written(&world, 2).await;
     let first = archiver_of(&world).await;
@@ -193,17 +192,17 @@ async fn several_archivers_at_once_seal_and_purge_the_same() {
 }
 
 #[tokio::test]
-async fn several_archivers_at_once_seal_and_purge_the_same_on_three_servers() {
+async fn concurrent_archivers_seal_and_purge_consistently_on_three_servers() {
     several_at_once(&World::three_servers(1).await).await;
 }
 
-/// The next archiver continues the work of a killed one.
+/// The next archiver resumes the work of one that was killed.
 #[tokio::test]
-async fn an_archiver_that_is_cut_short_anywhere_is_gone_on_from() {
+async fn archiving_resumes_after_an_interruption_at_any_point() {
     let world = World::one_server(1).await;
     let all = written(&world, 3).await;
     let journal = world.journal().await;
-    // Interrupts the first window after each part, and finally after all parts but before the seal.
+    // Interrupt the first window after each part, and finally after all parts but before the seal.
     for parts in 0..6 {
         let archiver = archiver_of(&world).await;
         let mut sealing = archiver.open(STREAM, 0).await.unwrap();
@@ -237,7 +236,7 @@ async fn an_archiver_that_is_cut_short_anywhere_is_gone_on_from() {
     let archiver = archiver_of(&world).await;
     archiver.verify(STREAM, 0).await.unwrap();
     all_is_there(&*journal, &all).await;
-    // Purges to the middle of a window, like a broker that was killed during the purge.
+    // Purge up to the middle of a window, as if the broker had been killed during the purge.
     archiver
         .open(STREAM, 1)
         .await
@@ -258,7 +257,7 @@ async fn an_archiver_that_is_cut_short_anywhere_is_gone_on_from() {
 }
 
 #[tokio::test]
-async fn what_was_written_otherwise_is_found_and_nothing_is_purged() {
+async fn conflicting_archive_content_is_detected_and_nothing_is_purged() {
     let world = World::one_server(1).await;
     let all = written(&world, 2).await;
     let client = world.raw_client().await.unwrap();
@@ -315,7 +314,7 @@ async fn what_was_written_otherwise_is_found_and_nothing_is_purged() {
     assert_eq!(archiver.standing(STREAM).await.unwrap().first, 1);
 }
 
-/// A part in the older format without compression.
+/// Encodes a part in the older, uncompressed format.
 fn plain_part(events: &[Entry]) -> Vec<u8> {
     #[derive(Serialize)]
     struct Part<'a> {
@@ -342,9 +341,9 @@ fn plain_part(events: &[Entry]) -> Vec<u8> {
     rmp_serde::to_vec_named(&Part { format: 1, events }).unwrap()
 }
 
-/// An archiver was killed before it sealed a window, and an archiver of the next version continues.
+/// An archiver was killed before it sealed a window, and an archiver of the next version resumes.
 #[tokio::test]
-async fn parts_of_an_older_version_are_kept_as_they_are() {
+async fn parts_in_an_older_format_are_left_unchanged() {
     let world = World::one_server(1).await;
     let all = written(&world, 2).await;
     let journal = world.journal().await;
@@ -370,14 +369,14 @@ async fn parts_of_an_older_version_are_kept_as_they_are() {
     all_is_there(&*journal, &all).await;
 }
 
-/// No event is purged before every service has seen it.
+/// No event is purged before every service has consumed it.
 #[tokio::test]
-async fn a_consumer_that_lags_or_is_missing_holds_up_the_purge() {
+async fn a_lagging_or_missing_consumer_blocks_the_purge() {
     let world = World::one_server(1).await;
     written(&world, 2).await;
     let journal = world.journal().await;
     let options = ConnectOptions::new(url(&world), "archiver");
-    // Every projector connects its archiver in this way.
+    // This is how a projector connects its archiver.
     let archiver = Archiver::connect(&options, live(1)).await.unwrap();
     archiver
         .open(STREAM, 0)
@@ -412,7 +411,7 @@ async fn a_consumer_that_lags_or_is_missing_holds_up_the_purge() {
             assert!(*floor < WINDOW.get());
             let delivery = soon(deliveries.next()).await;
             let Message::Event { position, .. } = &*delivery.message else {
-                panic!("it is no event");
+                panic!("the message is not an event");
             };
             delivery.handle.ack().await.unwrap();
             seen.insert(position.sequence);
@@ -438,14 +437,14 @@ async fn a_consumer_that_lags_or_is_missing_holds_up_the_purge() {
     }
 }
 
-/// The event kinds in the first window that [`written`] produces.
+/// Returns the event types in the first window that [`written`] produces.
 fn window_kinds() -> impl Iterator<Item = EventName> {
     let histories = std::iter::repeat_with(|| KINDS.into_iter().take(5)).flatten();
     histories.take(usize::try_from(WINDOW.get()).unwrap())
 }
 
 #[tokio::test]
-async fn what_is_young_or_among_the_newest_stays_live() {
+async fn events_within_the_age_or_count_limit_stay_live() {
     let world = World::one_server(1).await;
     written(&world, 1).await;
     let options = ConnectOptions::new(url(&world), "archiver");
@@ -460,7 +459,7 @@ async fn what_is_young_or_among_the_newest_stays_live() {
     assert_eq!(due, Due::AfterEvents(3));
     let old = keeping(1, Duration::from_hours(1)).await;
     let Due::AfterTime(left) = old.due(STREAM, 0, last).await.unwrap() else {
-        panic!("it is not old");
+        panic!("expected the window to be too recent to archive");
     };
     let hour = Duration::from_hours(1);
     assert!(left <= hour && left > Duration::from_mins(59), "{left:?}");
@@ -489,9 +488,9 @@ async fn what_is_young_or_among_the_newest_stays_live() {
     }
 }
 
-/// Messages that no version can read, or only a newer one, are archived as they are stored.
+/// Messages that are unreadable, or readable only by a newer version, are archived unchanged.
 #[tokio::test]
-async fn whatever_a_message_says_it_is_archived_as_it_is_stored() {
+async fn messages_are_archived_unchanged_regardless_of_their_content() {
     let world = World::one_server(1).await;
     let journal = world.journal().await;
     let client = world.raw_client().await.unwrap();
@@ -525,8 +524,8 @@ async fn whatever_a_message_says_it_is_archived_as_it_is_stored() {
     let mut sealing = archiver.open(STREAM, 0).await.unwrap();
     while sealing.write_next(|| {}).await.unwrap() {}
     let aside = sealing.aside().to_vec();
-    // Only the message after a gap is kept aside. The one of a newer version is the first of its aggregate,
-    // so it begins a history.
+    // Only the message after the gap is set aside. The message from a newer version is the first of its aggregate,
+    // so it starts a history.
     assert_eq!(aside.len(), 1, "{aside:?}");
     assert!(aside[0].starts_with(holed.prefix()));
     drop(sealing);

@@ -1,4 +1,4 @@
-//! Reading from both tiers, with the boundary between them at different places.
+//! Reading from both tiers, with the boundary between them at different positions.
 
 use contracts::{
     event::EventName,
@@ -198,8 +198,8 @@ pub async fn a_tail_begins_in_the_archive_and_goes_on_live(world: &World) {
     assert_eq!(takes(&mut *everything, 1).await, [position]);
 }
 
-/// The guard of a purged version passes again (`services/README.md`, "Appending"). This is why no writer
-/// appends on an old fold.
+/// The optimistic concurrency check passes again once a version has been purged (`services/README.md`,
+/// "Appending"). This is why writers never append on a stale fold.
 pub async fn an_append_on_a_purged_version_is_stored_and_found_out(world: &World) {
     let journal = world.journal().await;
     let (aggregate, positions) = split(world, 4, 3).await;
@@ -227,7 +227,7 @@ pub async fn an_append_on_a_purged_version_is_stored_and_found_out(world: &World
         };
         assert_eq!(fault, Fault::Forked { version: 2 });
     }
-    // The fault remains after the second event is archived too.
+    // The error persists after the second event has been archived too.
     write_on(
         &*journal,
         forged.stream,
@@ -240,8 +240,8 @@ pub async fn an_append_on_a_purged_version_is_stored_and_found_out(world: &World
         panic!("the history is not corrupt");
     };
     assert_eq!(fault, Fault::Forked { version: 2 });
-    // If no event of an aggregate is live, the guard of the first version passes too. A writer that has not
-    // loaded the aggregate must therefore call `exists`.
+    // If an aggregate has no live events, the concurrency check for its first version passes too. A writer that
+    // has not loaded the aggregate must therefore call `exists`.
     let (aggregate, _) = split(world, 2, 2).await;
     let (first, _) = sealed(&aggregate, None, EventName::Paused, "1'");
     assert!(journal.exists(&aggregate).await.unwrap());

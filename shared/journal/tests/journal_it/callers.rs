@@ -1,5 +1,5 @@
-//! The accounts of callers. A reply subject named by a caller leads only to its own account, and the inbox
-//! acknowledges what it stores.
+//! Caller accounts. A reply subject that a caller specifies reaches only its own account, and the inbox
+//! acknowledges the messages that it stores.
 
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ async fn calling(server: &NatsServer, user: &str) -> Guest {
 }
 
 #[tokio::test]
-async fn a_caller_asks_in_its_own_name_and_nothing_else() {
+async fn a_caller_can_only_send_requests_in_its_own_name() {
     let server = broker().await;
     let ada = "ada".parse().unwrap();
     let user = caller_name(&acme(), &ada);
@@ -80,7 +80,7 @@ async fn a_caller_asks_in_its_own_name_and_nothing_else() {
     }
 }
 
-/// Reply subjects that do not belong to the caller.
+/// Returns reply subjects that do not belong to the caller.
 fn elsewhere() -> Vec<String> {
     let mut subjects = vec![
         event_subject(EventName::IntentReceived),
@@ -95,10 +95,10 @@ fn elsewhere() -> Vec<String> {
     subjects
 }
 
-/// The service has rights that the caller lacks. Its answer still goes only to the caller's account, which
-/// has no subjects but the caller's own.
+/// The service has permissions that the caller lacks. Even so, its response goes only to the caller's account,
+/// which contains only the caller's own subjects.
 #[tokio::test]
-async fn a_caller_does_not_choose_where_an_answer_is_stored() {
+async fn a_caller_cannot_redirect_a_service_response() {
     let server = broker().await;
     let intake = connect(&server, "intake").await;
     let mut requests = intake.serve("cp.api.>", "intake").await.unwrap();
@@ -122,7 +122,7 @@ async fn a_caller_does_not_choose_where_an_answer_is_stored() {
     let asking = caller.client.request(subject, "x".into());
     let answering = async {
         let request = soon(requests.next()).await.unwrap();
-        // None of the earlier answers arrived as a request, from this caller or another.
+        // None of the earlier responses arrived as a request, from this caller or another.
         assert_eq!(request.subject, subject);
         request.respond(answer()).await.unwrap();
     };
@@ -131,7 +131,7 @@ async fn a_caller_does_not_choose_where_an_answer_is_stored() {
     for stream in intake.streams() {
         assert_eq!(intake.last_sequence(stream).await.unwrap(), 0);
     }
-    // Bob receives his own answer, and received nothing before it.
+    // Bob receives his own response, and nothing before it.
     let asking = bob.client.publish_with_reply(
         "cp.api.acme.bob.intent.submit",
         "_INBOX.bobs",
@@ -144,9 +144,9 @@ async fn a_caller_does_not_choose_where_an_answer_is_stored() {
     assert_eq!(heard.payload, "done");
 }
 
-/// Messages to the inbox are acknowledged by the broker itself, which has all rights.
+/// Inbox messages are acknowledged by the broker itself, which has all permissions.
 #[tokio::test]
-async fn nor_does_it_where_it_publishes() {
+async fn a_caller_cannot_redirect_an_inbox_acknowledgement() {
     let server = broker().await;
     let intake = connect(&server, "intake").await;
     let caller = calling(&server, "acme.ada").await;
@@ -176,9 +176,9 @@ async fn nor_does_it_where_it_publishes() {
     }
 }
 
-/// The broker acknowledges a stored message, and refuses others with a reason.
+/// The broker acknowledges a message that it stores, and rejects others with a reason.
 #[tokio::test]
-async fn the_inbox_acknowledges_what_it_keeps() {
+async fn the_inbox_acknowledges_stored_messages() {
     let server = broker().await;
     let caller = calling(&server, "acme.ada").await;
     let publishing = async_nats::jetstream::new(caller.client);
@@ -201,7 +201,7 @@ async fn the_inbox_acknowledges_what_it_keeps() {
     assert!(error.to_string().contains("maximum messages"), "{error}");
 }
 
-/// Inboxes reserve no storage that they do not use.
+/// Inboxes do not reserve storage in advance.
 #[tokio::test]
 async fn a_small_store_has_room_for_the_inboxes_of_many_workspaces() {
     let config = format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\", max_file_store: 1GB }}\n");
@@ -218,7 +218,7 @@ async fn a_small_store_has_room_for_the_inboxes_of_many_workspaces() {
     let installed = install(&options, many()).await.unwrap();
     assert_eq!(installed.made.len(), 7 + 20);
 
-    // `install` updates an inbox that an older version has created.
+    // `install` updates an inbox that was created by an older version.
     let client = server.client().await;
     let asks = async |operation: &str, request: Value| -> Value {
         let subject = format!("$JS.API.STREAM.{operation}.CONTROL_PLANE_INBOX_w-0");
@@ -238,7 +238,7 @@ async fn a_small_store_has_room_for_the_inboxes_of_many_workspaces() {
 }
 
 #[tokio::test]
-async fn a_store_that_is_too_small_is_refused_at_once_with_what_to_do() {
+async fn a_store_that_is_too_small_is_rejected_immediately_with_a_fix() {
     let config = format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\", max_file_store: 10MB }}\n");
     let options = ServerOptions {
         config,
@@ -253,10 +253,10 @@ async fn a_store_that_is_too_small_is_refused_at_once_with_what_to_do() {
     assert!(error.to_string().contains("`max_file_store`"), "{error}");
 }
 
-/// A caller gets the same answers whether or not messages wait in another workspace. This holds for every
-/// expectation in its headers and for the sequence of its message.
+/// A caller gets the same responses whether or not another workspace has pending messages. This holds for every
+/// expectation header and for the sequence number of the caller's message.
 #[tokio::test]
-async fn the_inbox_of_another_workspace_cannot_be_felt() {
+async fn a_caller_cannot_observe_the_inbox_of_another_workspace() {
     let mut learnt = Vec::new();
     for is_busy in [false, true] {
         let server = broker().await;
@@ -304,7 +304,7 @@ async fn the_inbox_of_another_workspace_cannot_be_felt() {
         learnt.push(answers);
     }
     assert_eq!(learnt[0], learnt[1]);
-    // These answers come from the broker, and some messages were accepted.
+    // These responses come from the broker, and some messages were accepted.
     let all = learnt[0].join("\n");
     assert!(all.contains("CONTROL_PLANE_INBOX_globex"), "{all}");
     assert!(all.contains("error"), "{all}");
@@ -322,7 +322,7 @@ fn headers(pairs: &[(&'static str, &'static str)]) -> HeaderMap {
 /// Older logs have one inbox for all workspaces. It is removed only when it is empty, so that no message is
 /// lost.
 #[tokio::test]
-async fn an_inbox_that_workspaces_shared_gives_way_once_it_is_empty() {
+async fn the_legacy_shared_inbox_is_replaced_once_it_is_empty() {
     let server = empty_broker().await;
     let installer = guest(&server, "installer").await;
     let asks = async |operation: &str, request: Value| -> Value {
@@ -349,7 +349,7 @@ async fn an_inbox_that_workspaces_shared_gives_way_once_it_is_empty() {
         matches!(refused, Err(ConnectError::SharedInbox { waiting: 1 })),
         "{refused:?}"
     );
-    // The old inbox still accepts messages, so that they can be taken from it.
+    // The old inbox keeps its subjects, so that it can still be drained.
     let found = asks("INFO", Value::Null).await;
     assert_eq!(found["config"]["subjects"], json!(["cp.inbox.>"]));
     let mut settings = found["config"].clone();
@@ -374,9 +374,9 @@ async fn an_inbox_that_workspaces_shared_gives_way_once_it_is_empty() {
     );
 }
 
-/// A caller in a single shared account could choose where its acknowledgement is stored.
+/// With a single shared account, a caller could choose where its acknowledgement is stored.
 #[tokio::test]
-async fn on_a_broker_with_one_account_for_all_nothing_is_installed() {
+async fn installation_fails_on_a_broker_with_a_single_account() {
     for permissions in ["", "permissions: { publish: \"$JS.API.>\" }"] {
         let config = format!(
             "listen: \"127.0.0.1:-1\"\njetstream {{ store_dir: \"{DATA_DIRECTORY}\" }}\n\

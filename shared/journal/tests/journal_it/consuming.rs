@@ -1,4 +1,4 @@
-//! Durable consumption. The log may hold events of other tests, so each test looks only at its own.
+//! Durable consumers. The log may contain events from other tests, so each test inspects only its own.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -62,7 +62,7 @@ async fn cancelled(journal: &dyn Journal) -> AggregateId {
     aggregate
 }
 
-/// Events that a service has received no longer count as waiting. Events that a service has never consumed
+/// Events stop counting as backlog once a service has received them. Events for a service that has no consumer yet
 /// are not counted.
 async fn what_waits_to_be_begun(world: World) {
     let journal = world.journal().await;
@@ -92,7 +92,7 @@ async fn what_waits_to_be_begun(world: World) {
     }
     store(EventName::PlanVerified).await;
     store(EventName::CancelRequested).await;
-    // Four intents wait, one of them from before the consumers existed, and a plan.
+    // The backlog is one plan and four intents, one of which predates the consumers.
     assert_eq!(journal.waiting().await.unwrap(), 5);
     let mut deliveries = journal.consume(spec(Service::Planner)).await.unwrap();
     for _ in 0..4 {
@@ -102,12 +102,12 @@ async fn what_waits_to_be_begun(world: World) {
 }
 
 #[tokio::test]
-async fn what_waits_to_be_begun_is_counted_in_memory() {
+async fn the_backlog_is_counted_in_memory() {
     what_waits_to_be_begun(World::memory(4)).await;
 }
 
 #[tokio::test]
-async fn what_waits_to_be_begun_is_counted_on_a_server() {
+async fn the_backlog_is_counted_on_a_server() {
     what_waits_to_be_begun(World::one_server(4).await).await;
 }
 
@@ -201,7 +201,7 @@ pub async fn work_in_progress_does_not_come_again(world: &World) {
             nothing(world, next).await;
         } else {
             let waited = tokio::time::timeout(SHORT_ACK_WAIT / 2, next).await;
-            assert!(waited.is_err(), "came again: {waited:?}");
+            assert!(waited.is_err(), "redelivered: {waited:?}");
         }
     }
     first.handle.ack().await.unwrap();
@@ -223,15 +223,15 @@ pub async fn what_is_given_back_comes_again_after_its_delay(world: &World) {
 
 pub async fn a_clean_stop_gives_everything_back_at_once(world: &World) {
     let journal = world.journal().await;
-    // A long `ack_wait`, so that an early redelivery proves that the messages were given back.
+    // Use a long `ack_wait`, so that an early redelivery proves that the messages were released.
     let spec = spec(Service::Verifier).ack_wait(Duration::from_mins(1));
     let mut stopped = journal.consume(spec.clone()).await.unwrap();
     let mut aggregates = Vec::new();
     for _ in 0..20 {
         aggregates.push(cancelled(&*journal).await);
     }
-    // Waits for all messages. Those still on their way between servers at the stop would return only after
-    // `ack_wait`.
+    // Wait for all messages. Any that were still in transit between servers at the stop would be redelivered only
+    // after `ack_wait`.
     let mut held = Vec::new();
     for _ in &aggregates {
         held.push(soon(next_of(&mut stopped, &aggregates)).await);
@@ -264,12 +264,12 @@ pub async fn a_consumer_says_what_it_holds_and_what_is_left(world: &World) {
         World::One { .. } | World::Three { .. } => Some(0),
     };
     assert_eq!(second.pending, pending);
-    // Acknowledges the remaining messages of other tests.
+    // Acknowledge the remaining messages from other tests.
     nothing(world, next_of(&mut deliveries, &[])).await;
     assert_eq!(unanswered(), 2);
     first.handle.ack().await.unwrap();
     assert_eq!(unanswered(), 1);
-    // Repeated answers have no effect, and a returned message is no longer held.
+    // A repeated acknowledgement has no effect, and a released message no longer counts as unacknowledged.
     first.handle.ack().await.unwrap();
     second.handle.retry_later(Duration::ZERO).await.unwrap();
     let again = soon(next_of(&mut deliveries, &aggregates)).await;
