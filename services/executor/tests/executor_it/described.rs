@@ -12,7 +12,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn a_call_is_as_it_is_described() {
+async fn call_matches_the_asyncapi_description() {
     let (world, _services) = World::running(1).await;
     let subject = skill_subject(&workspace(), "shop");
     let mut calls = world.journal.serve(&subject, "shop").await.unwrap();

@@ -1,4 +1,4 @@
-//! Intake as a process, and two people who may call it.
+//! Intake as a process, with two users who can call it.
 
 use std::time::Duration;
 
@@ -73,7 +73,7 @@ impl Door {
         }
     }
 
-    /// Waits until the process has died.
+    /// Waits until the process has exited.
     pub async fn dies(&self) {
         self.process.wait(Duration::from_mins(1)).await;
     }
@@ -98,7 +98,7 @@ impl Door {
         (answer.status().as_u16(), answer.json().await.unwrap())
     }
 
-    /// Sends a request that may stay unanswered, and returns the status if there is one.
+    /// Sends a request that may get no response, and returns the status if there is one.
     pub async fn try_ask(
         &self,
         token: &str,

@@ -15,7 +15,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn an_echo_runs_by_itself() {
+async fn echo_runs_without_approval() {
     let (world, _services) = World::running(1).await;
     let id = world
         .submit(&intent(&json!([
@@ -38,7 +38,7 @@ async fn an_echo_runs_by_itself() {
 }
 
 #[tokio::test]
-async fn a_refund_waits_for_a_human_and_binds_an_output() {
+async fn refund_waits_for_approval_and_binds_an_output() {
     let (world, _services) = World::running(4).await;
     let worker = Worker::serve(&world.journal, Duration::ZERO).await;
     let id = world
@@ -50,7 +50,7 @@ async fn a_refund_waits_for_a_human_and_binds_an_output() {
         .await;
     let blocked = world.until(id, EventName::StepBlocked).await;
     let Event::StepBlocked(blocked) = blocked.event else {
-        panic!("not a block");
+        panic!("expected a `StepBlocked` event");
     };
     assert_eq!(blocked.step_id.as_str(), "pay");
 
@@ -120,7 +120,7 @@ async fn the_requester_cannot_approve_and_a_cancel_ends_a_blocked_run() {
 }
 
 #[tokio::test]
-async fn eight_independent_steps_run_at_once() {
+async fn eight_independent_steps_run_concurrently() {
     let (world, _services) = World::running(1).await;
     let worker = Worker::serve(&world.journal, Duration::from_millis(1500)).await;
     let steps: Vec<_> = (0..8)
@@ -155,7 +155,7 @@ async fn a_wait_ends_on_its_timer() {
 }
 
 #[tokio::test]
-async fn a_step_waits_for_its_worker_and_that_is_no_try() {
+async fn waiting_for_a_worker_does_not_count_toward_max_attempts() {
     let (world, _services) = World::running(1).await;
     let id = world
         .submit(&intent(&json!([
@@ -178,7 +178,7 @@ async fn a_step_waits_for_its_worker_and_that_is_no_try() {
 }
 
 #[tokio::test]
-async fn a_worker_that_is_still_at_it_is_asked_again_and_that_is_no_try() {
+async fn polling_a_busy_worker_does_not_count_toward_max_attempts() {
     let (world, _services) = World::running(1).await;
     let worker = Worker::serve_busy(&world.journal, Duration::ZERO, 2).await;
     let id = world
@@ -200,7 +200,7 @@ async fn a_worker_that_is_still_at_it_is_asked_again_and_that_is_no_try() {
 }
 
 #[tokio::test]
-async fn inputs_that_would_grow_beyond_a_message_fail_the_run_and_nothing_spins() {
+async fn inputs_that_exceed_the_message_size_fail_the_run_without_looping() {
     let (world, _services) = World::running(1).await;
     let text = "x".repeat(200 * 1024);
     let binding = json!({ "$from": "/steps/big/output/text" });

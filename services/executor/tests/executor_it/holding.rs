@@ -1,4 +1,4 @@
-//! Holds, placed and lifted through intake while executions are submitted and executors die.
+//! Holds placed and lifted through intake while executions are submitted and executors are killed.
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ async fn submit(world: &World, count: usize) -> Vec<ExecutionId> {
     ids
 }
 
-/// Waits until an execution has ended or waits for the hold. Nothing of it is under way then.
+/// Waits until an execution has completed or is held, so that none of its steps is in flight.
 async fn rests(world: &World, id: ExecutionId) {
     let aggregate = AggregateId::execution(workspace(), id);
     let rests = |event: &Event| {
@@ -64,7 +64,7 @@ async fn all_completed(world: &World, ids: &[ExecutionId]) {
 }
 
 #[tokio::test]
-async fn what_is_held_waits_through_the_death_of_its_executor_and_is_done_once() {
+async fn held_executions_survive_an_executor_crash_and_run_once() {
     let (world, services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
     let worker = Worker::serve(&world.journal, Duration::from_millis(50)).await;
@@ -97,7 +97,7 @@ async fn what_is_held_waits_through_the_death_of_its_executor_and_is_done_once()
 }
 
 #[tokio::test]
-async fn an_executor_that_dies_while_it_wakes_what_was_held_leaves_the_rest_to_another() {
+async fn another_executor_resumes_held_executions_after_a_crash_during_the_lift() {
     let (world, services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
     let worker = Worker::serve(&world.journal, Duration::ZERO).await;
@@ -121,7 +121,7 @@ async fn an_executor_that_dies_while_it_wakes_what_was_held_leaves_the_rest_to_a
 }
 
 #[tokio::test]
-async fn a_hold_names_what_there_is() {
+async fn hold_requests_are_validated() {
     let (world, _services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
     let refused = async |body: Value| {

@@ -1,4 +1,4 @@
-//! A worker whose answers break the connection of their reader.
+//! A worker whose replies break the connection of the client that reads them.
 
 use std::time::Duration;
 
@@ -26,8 +26,7 @@ fn hostile_skill() -> SkillManifest {
     ::skills::signature::sign(&manifest, &key(), ::skills::signature::Validity::default()).unwrap()
 }
 
-/// Answers every call with a header that no client can read. The answers are written in the
-/// broker's own protocol.
+/// Replies to every call with a header that no client can parse, using the raw NATS protocol.
 async fn answer_unreadably(address: &str) {
     let stream = TcpStream::connect(address).await.unwrap();
     let (read, mut write) = stream.into_split();
@@ -49,7 +48,7 @@ async fn answer_unreadably(address: &str) {
             if words.next() == Some("PING") {
                 write.write_all(b"PONG\r\n").await.unwrap();
             }
-            // The line holds the subject, the subscription, the reply subject and the sizes.
+            // The line contains the subject, the subscription, the reply subject and the sizes.
             let Some(reply) = line.strip_prefix("HMSG ").and_then(|_| words.nth(2)) else {
                 continue;
             };
@@ -68,7 +67,7 @@ fn step(uses: &str) -> Value {
 }
 
 #[tokio::test]
-async fn a_worker_that_breaks_the_connection_takes_neither_the_log_nor_the_work_of_others() {
+async fn worker_that_breaks_the_connection_affects_neither_the_log_nor_other_steps() {
     let (world, services) = World::running(1).await;
     world
         .ask_to_install(hostile_skill(), EventName::SkillInstalled)

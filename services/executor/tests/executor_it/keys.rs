@@ -1,4 +1,4 @@
-//! Each idempotency key stands for one effect, however often it is sent.
+//! Each idempotency key produces one effect, however often it is sent.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn refund(order: &str) -> Value {
 }
 
 #[tokio::test]
-async fn two_keys_are_two_effects_one_key_is_one_and_another_body_is_a_conflict() {
+async fn each_key_has_one_effect_and_a_different_body_is_a_conflict() {
     let (world, _services) = World::running(1).await;
     let worker = Worker::serve(&world.journal, Duration::ZERO).await;
     let door = Door::open(&world, "intake").await;
@@ -58,9 +58,9 @@ async fn two_keys_are_two_effects_one_key_is_one_and_another_body_is_a_conflict(
     assert_eq!(worker.counts(), [1, 1]);
 }
 
-/// Intake dies after its append. The caller got no answer and sends the request again with the same key.
+/// Intake crashes after its append. The caller gets no response and retries with the same key.
 #[tokio::test]
-async fn intake_dies_after_its_append_and_the_repetition_finds_the_same_execution() {
+async fn retry_after_intake_crashes_returns_the_same_execution() {
     let world = World::new(1).await;
     let _services = world.services();
     world.activate(&trusting()).await;
@@ -72,7 +72,7 @@ async fn intake_dies_after_its_append_and_the_repetition_finds_the_same_executio
     });
     let doomed = Door::open_with(&world, "doomed", &armed).await;
     let unanswered = doomed.try_ask(SAM, "intent.submit", "key-1", &body).await;
-    assert!(unanswered.is_none(), "it was answered: {unanswered:?}");
+    assert!(unanswered.is_none(), "unexpected response: {unanswered:?}");
     assert!(world.mark("intake.appended").exists());
 
     let door = Door::open(&world, "intake").await;

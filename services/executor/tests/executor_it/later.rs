@@ -1,4 +1,4 @@
-//! Steps that are completed later, with the token of their call.
+//! Steps that are completed asynchronously, using the token from their call.
 
 use contracts::{
     event::{Event, EventName, Service},
@@ -13,7 +13,7 @@ use super::{
     world::{World, intent, names, workspace},
 };
 
-/// Answers every call of the shop with `accepted`, and passes on the tokens.
+/// Replies `accepted` to every call to the `shop` skill, and forwards the tokens.
 async fn accepting(world: &World) -> mpsc::UnboundedReceiver<String> {
     let (tokens, given) = mpsc::unbounded_channel();
     let subject = skill_subject(&workspace(), "shop");
@@ -47,7 +47,7 @@ fn looking() -> Value {
 }
 
 #[tokio::test]
-async fn a_step_is_completed_later_whoever_runs_the_executor_by_then() {
+async fn accepted_step_can_be_completed_after_an_executor_restart() {
     let (world, services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
     let mut tokens = accepting(&world).await;
@@ -82,7 +82,7 @@ async fn a_step_is_completed_later_whoever_runs_the_executor_by_then() {
         _ => None,
     });
     assert_eq!(output, Some(json!({ "found": true })));
-    // The skill was called only once, and a report after the end is refused.
+    // The skill was called only once, and a report after completion is rejected.
     assert!(tokens.try_recv().is_err());
     assert_eq!(
         report(&door, ANN, id, &done).await.1["code"],
@@ -91,7 +91,7 @@ async fn a_step_is_completed_later_whoever_runs_the_executor_by_then() {
 }
 
 #[tokio::test]
-async fn what_is_reported_is_held_against_the_actions_schema() {
+async fn reported_output_is_validated_against_the_actions_schema() {
     let (world, _services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
     let mut tokens = accepting(&world).await;

@@ -1,4 +1,4 @@
-//! Limits over time, with several verifiers that judge at the same moment.
+//! Budgets, with several verifiers evaluating concurrently.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use super::{
     world::{World, intent, trusting, workspace},
 };
 
-/// Lets each person look a few times a month without asking anybody.
+/// Returns a bundle that lets each user run `look` `count` times a month without approval.
 fn looks(count: u32) -> Bundle {
     let policies = format!(
         r#"
@@ -46,7 +46,7 @@ async fn look(world: &World) -> ExecutionId {
     world.submit(&intent(&steps)).await
 }
 
-/// The last verdict on the step, and its number in the limit.
+/// Returns the step's last verdict, its count in the budget, and whether it was charged to the budget.
 async fn judged(world: &World, id: ExecutionId) -> (Verdict, u32, bool) {
     let is_over = |event: &Event| matches!(event, Event::StepStarted(_) | Event::StepBlocked(_));
     let aggregate = AggregateId::execution(workspace(), id);
@@ -59,13 +59,13 @@ async fn judged(world: &World, id: ExecutionId) -> (Verdict, u32, bool) {
             Event::StepJudged(judged) => Some(judged),
             _ => None,
         });
-    let judged = judged.expect("a step that a limit covers is judged before it starts");
+    let judged = judged.expect("a step covered by a budget is evaluated before it starts");
     let standing = &judged.facts.limits["looks"];
     let counts = !judged.counts.is_empty();
     (judged.verdict.verdict, standing.tally.count, counts)
 }
 
-/// A world in which the limit holds, without a verifier.
+/// Creates a world with an active budget and no running verifier.
 async fn limited(count: u32) -> (World, [Process; 2]) {
     let world = World::new(1).await;
     let others = [Service::Planner, Service::Executor].map(|it| world.spawn(it, it.as_str()));
@@ -85,7 +85,7 @@ fn settings(armed: &[(String, String)]) -> Vec<(&str, &str)> {
 }
 
 #[tokio::test]
-async fn of_many_at_the_same_moment_only_so_many_run_by_themselves() {
+async fn concurrent_executions_run_automatically_only_up_to_the_budget() {
     let (world, _others) = limited(5).await;
     let _verifiers = ["one", "two"].map(|name| world.spawn(Service::Verifier, name));
     let _worker = Worker::serve(&world.journal, Duration::ZERO).await;
@@ -103,9 +103,9 @@ async fn of_many_at_the_same_moment_only_so_many_run_by_themselves() {
     assert_eq!(taken, [1, 2, 3, 4, 5], "{judged:?}");
 }
 
-/// One verifier has read that something is left, and stands still. Another one gives that away meanwhile.
+/// One verifier reads that budget remains and is then suspended. Meanwhile, another verifier uses up the remainder.
 #[tokio::test]
-async fn of_two_verdicts_at_the_same_moment_one_takes_the_last() {
+async fn only_one_of_two_concurrent_verdicts_gets_the_last_of_the_budget() {
     let (world, _others) = limited(1).await;
     let _worker = Worker::serve(&world.journal, Duration::ZERO).await;
     let armed = world.failpoint("limits-read");
@@ -113,7 +113,7 @@ async fn of_two_verdicts_at_the_same_moment_one_takes_the_last() {
     stopping.push(("CONTROL_PLANE_FAILPOINT_STOPS", "on"));
     let stopped = world.spawn_with(Service::Verifier, "stopped", &stopping);
     let first = look(&world).await;
-    stopped.line("stands still").await;
+    stopped.line("suspended at failpoint").await;
     let _again = world.spawn(Service::Verifier, "again");
     let second = look(&world).await;
     let second = judged(&world, second).await;
@@ -127,7 +127,7 @@ async fn of_two_verdicts_at_the_same_moment_one_takes_the_last() {
 }
 
 #[tokio::test]
-async fn a_verifier_that_dies_between_taking_and_judging_takes_once() {
+async fn verifier_crash_between_reservation_and_verdict_charges_the_budget_once() {
     let (world, _others) = limited(2).await;
     let _worker = Worker::serve(&world.journal, Duration::ZERO).await;
     let armed = world.failpoint("limits-taken");

@@ -36,7 +36,7 @@ fn verdict(history: &[Recorded]) -> (Verdict, RiskTier) {
 }
 
 #[tokio::test]
-async fn only_the_bundle_decides_and_high_risk_always_waits_for_a_human() {
+async fn only_the_bundle_decides_and_high_risk_always_requires_approval() {
     let world = World::new(1).await;
     let _services = world.services();
     let worker = Worker::serve(&world.journal, Duration::ZERO).await;
@@ -52,7 +52,7 @@ async fn only_the_bundle_decides_and_high_risk_always_waits_for_a_human() {
     let history = world.finished(world.submit(&look).await).await;
     assert_eq!(names(&history).last().unwrap(), "plan.rejected");
 
-    // The shipped policy applies.
+    // The default policy applies.
     world.activate(&trusting()).await;
     world.install_shop().await;
     let history = world.finished(world.submit(&look).await).await;

@@ -27,7 +27,7 @@ fn first(history: &[Recorded]) -> First {
         Event::CancelRequested(_) => Some(First::Cancel),
         _ => None,
     });
-    order.expect("neither was stored")
+    order.expect("neither event was stored")
 }
 
 /// Sends a vote and a cancel. The vote is sent `delay_ms` later, or earlier if that is negative.
@@ -42,7 +42,7 @@ async fn race(
         ])))
         .await;
     let Event::StepBlocked(blocked) = world.until(id, EventName::StepBlocked).await.event else {
-        panic!("not a block");
+        panic!("expected a `StepBlocked` event");
     };
     let vote = json!({
         "executionId": id, "stepId": "pay", "approvedBy": "ann", "planHash": blocked.plan_hash,
@@ -63,7 +63,7 @@ async fn race(
 }
 
 #[tokio::test]
-async fn a_vote_and_a_cancel_at_once_have_one_consistent_history() {
+async fn concurrent_vote_and_cancel_produce_a_consistent_history() {
     const EACH: usize = 50;
     const ROUNDS_MAX: usize = 600;
     let (world, _services) = World::running(1).await;
@@ -86,7 +86,7 @@ async fn a_vote_and_a_cancel_at_once_have_one_consistent_history() {
         match first(&history) {
             First::Vote => {
                 votes_first += 1;
-                // The cancel comes second. It meets a run that is still going, or one that has just ended.
+                // The cancel arrives second, when the run is either still in progress or has just finished.
                 assert_eq!(voted.0, 200, "{told}");
                 let ended = last == "execution.completed" || last == "execution.failed CANCELLED";
                 assert!(ended, "{told}");

@@ -1,4 +1,4 @@
-//! Connections are lost while a worker is busy, and the worker can no longer answer the first call.
+//! Connections are lost while a worker is busy, so the worker cannot reply to the first call.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,13 +18,13 @@ use tokio::time::timeout;
 
 use super::world::{World, intent, names, trusting, workspace};
 
-/// The limit for a repeated call. It is well below the time-out of a step.
+/// The time limit for a call to be resent. It is well below the step timeout.
 const ASKED_AGAIN_WITHIN: Duration = Duration::from_secs(15);
 
-/// The services, and a worker that answers only when the test wants it to.
+/// The services, and a worker whose replies the test controls.
 struct Stage {
     world: World,
-    /// The connection between worker and broker, and the one between executor and broker.
+    /// The worker's and the executor's connections to the broker.
     wires: [Relay; 2],
     calls: Box<dyn Requests>,
     _services: Vec<testkit::process::Process>,
@@ -61,12 +61,12 @@ impl Stage {
 
     async fn call(&mut self) -> (Incoming, Value) {
         let call = timeout(ASKED_AGAIN_WITHIN, self.calls.next()).await;
-        let call = call.expect("not asked").unwrap();
+        let call = call.expect("no call arrived").unwrap();
         let body = serde_json::from_slice(&call.payload).unwrap();
         (call, body)
     }
 
-    /// Cuts a connection during the first call and expects a second one. The answer to the first is lost.
+    /// Cuts a connection during the first call and expects a second call. The reply to the first is lost.
     async fn comes_again(mut self, wire: usize) {
         let steps = json!([{ "id": "one", "uses": "test.shop/look", "with": {} }]);
         let id = self.world.submit(&intent(&steps)).await;
@@ -96,17 +96,17 @@ impl Stage {
 }
 
 #[tokio::test]
-async fn a_worker_that_connects_anew_comes_again() {
+async fn call_is_resent_after_the_worker_reconnects() {
     Stage::set().await.comes_again(0).await;
 }
 
 #[tokio::test]
-async fn an_executor_that_connects_anew_asks_again() {
+async fn call_is_resent_after_the_executor_reconnects() {
     Stage::set().await.comes_again(1).await;
 }
 
 #[tokio::test]
-async fn an_error_after_a_lost_answer_leaves_the_outcome_unknown() {
+async fn error_after_a_lost_reply_leaves_the_outcome_unknown() {
     let mut stage = Stage::set().await;
     let steps = json!([{ "id": "one", "uses": "test.shop/refund", "with": {} }]);
     let id = stage.world.submit(&intent(&steps)).await;
@@ -129,7 +129,7 @@ async fn an_error_after_a_lost_answer_leaves_the_outcome_unknown() {
 }
 
 #[tokio::test]
-async fn what_nobody_may_repeat_is_not_sent_again() {
+async fn non_repeatable_call_is_not_resent() {
     let mut stage = Stage::set().await;
     let steps = json!([{ "id": "one", "uses": "test.shop/post", "with": {}, "timeoutMs": 10_000 }]);
     let id = stage.world.submit(&intent(&steps)).await;
@@ -141,5 +141,8 @@ async fn what_nobody_may_repeat_is_not_sent_again() {
     }
     stage.world.until(id, EventName::StepFailed).await;
     let again = timeout(Duration::from_millis(500), stage.calls.next()).await;
-    assert!(again.is_err(), "it may be done twice");
+    assert!(
+        again.is_err(),
+        "the call was resent, so its effect could happen twice"
+    );
 }

@@ -1,4 +1,4 @@
-//! A worker that dies in a call, and a person who finds out what became of it.
+//! A worker dies during a call, and a user resolves the unknown outcome.
 
 use std::process::Command;
 
@@ -16,12 +16,12 @@ use super::{
     world::{World, intent, names},
 };
 
-/// An API that sends letters. It counts them.
+/// A mock API that sends letters and counts them.
 #[derive(Clone)]
 struct PostOffice {
     url: String,
     sent: watch::Sender<usize>,
-    /// While this is set, a letter is sent and nobody hears of it.
+    /// While this is set, letters are sent but the response is withheld.
     is_silent: watch::Sender<bool>,
 }
 
@@ -70,7 +70,7 @@ impl PostOffice {
     }
 }
 
-/// Lets a worker die after it has sent a letter, and before it says so.
+/// Kills a worker after it has sent a letter but before it reports the result.
 async fn in_doubt(world: &World, office: &PostOffice) -> ExecutionId {
     let letter = json!({ "about": { "$from": "/steps/post/output/body/receipt" } });
     let steps = json!([
@@ -103,7 +103,7 @@ async fn say(door: &Door, id: ExecutionId, more: Value) -> (u16, Value) {
     door.ask(ANN, "execution.resolve", &body).await
 }
 
-/// The receipt that the last step noted.
+/// Returns the receipt that the last step recorded.
 async fn noted(world: &World, id: ExecutionId) -> Value {
     world.until(id, EventName::ExecutionCompleted).await;
     let history = world.history(id).await;
@@ -115,7 +115,7 @@ async fn noted(world: &World, id: ExecutionId) -> Value {
 }
 
 #[tokio::test]
-async fn a_person_says_what_became_of_a_call_whose_worker_died() {
+async fn user_resolves_the_outcome_of_a_call_whose_worker_died() {
     let (world, _services) = World::running(1).await;
     let door = Door::open(&world, "intake").await;
     let office = PostOffice::open().await;
@@ -145,7 +145,7 @@ async fn a_person_says_what_became_of_a_call_whose_worker_died() {
     let _worker = office.worker(&world).await;
     let (status, answer) = say(&door, id, json!({ "resolution": "retry" })).await;
     assert_eq!(status, 200, "{answer}");
-    // The approval covered one letter, and not a second one.
+    // The approval covered one letter, not a second one.
     world.blocked(id, 2).await;
     world.approve(id, "post").await.unwrap();
     assert_eq!(noted(&world, id).await, "by the post office");

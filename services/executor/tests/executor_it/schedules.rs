@@ -1,6 +1,6 @@
-//! Schedules on a real broker: their runs, the death of intake between them, and what does not run.
+//! Schedules on a real broker: their runs, intake crashes between runs, and skipped runs.
 //!
-//! Each schedule was created some minutes ago, so that its first runs are due at once.
+//! Each schedule is backdated by some minutes, so that its first runs are due immediately.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -28,7 +28,7 @@ use super::{
 
 const MINUTE_MS: i64 = 60_000;
 
-/// A schedule for every minute, which `sam` created so many minutes ago.
+/// Returns a schedule that runs every minute, created by `sam` `minutes_ago` minutes ago.
 fn every_minute(step: &Value, minutes_ago: i64) -> ScheduleCreated {
     let ago = now().as_millis() - minutes_ago * MINUTE_MS;
     ScheduleCreated {
@@ -58,7 +58,7 @@ async fn create(world: &World, schedule: ScheduleCreated) {
     assert!(world.append(&aggregate, None, vec![schedule.into()]).await);
 }
 
-/// The intents that schedules have submitted so far, by the time of the run.
+/// Returns the intents that schedules have submitted so far, keyed by scheduled time.
 async fn runs(world: &World) -> BTreeMap<Timestamp, IntentReceived> {
     let stored = world.journal.read(StreamId::Log(0), 0, 10_000).await;
     let mut runs = BTreeMap::new();
@@ -73,7 +73,7 @@ async fn runs(world: &World) -> BTreeMap<Timestamp, IntentReceived> {
     runs
 }
 
-/// Waits until so many runs are submitted, and returns the first ones.
+/// Waits until `count` runs are submitted, and returns the first `count`.
 async fn first_runs(world: &World, count: usize) -> Vec<IntentReceived> {
     let received = |seen: &mut usize, event: &Event| {
         *seen += usize::from(event.name() == EventName::IntentReceived);
@@ -92,13 +92,13 @@ async fn completed(world: &World, id: ExecutionId) {
 }
 
 #[tokio::test]
-async fn each_time_has_one_run_though_intake_dies_before_it_arms_the_next_one() {
+async fn each_time_runs_once_even_if_intake_crashes_before_arming_the_next_timer() {
     let (world, _services) = World::running(1).await;
     let worker = Worker::serve(&world.journal, Duration::ZERO).await;
     let failpoint = world.failpoint("schedule.submitted");
     let doomed = Door::open_with(&world, "doomed", &failpoint).await;
     create(&world, every_minute(&look(), 4)).await;
-    // The intent of the first run is stored, and the timer of the second one is not armed.
+    // The first run's intent is stored, but the second run's timer is not armed.
     doomed.dies().await;
     assert!(world.mark("schedule.submitted").exists());
     assert_eq!(runs(&world).await.len(), 1);
@@ -121,7 +121,7 @@ async fn each_time_has_one_run_though_intake_dies_before_it_arms_the_next_one() 
 }
 
 #[tokio::test]
-async fn a_run_is_left_out_while_an_earlier_one_is_under_way() {
+async fn run_is_skipped_while_an_earlier_one_is_in_progress() {
     let (world, _services) = World::running(1).await;
     let _door = Door::open(&world, "intake").await;
     let wait = json!({ "id": "wait", "uses": "core.wait/wait", "with": { "ms": 3_600_000 } });
@@ -134,7 +134,7 @@ async fn a_run_is_left_out_while_an_earlier_one_is_under_way() {
     let (first, left_out) = runs.split_first().unwrap();
     assert_eq!(first.schedule.as_ref().unwrap().after, None);
     for run in left_out {
-        // All of them name the one that is under way, and not the one before them.
+        // Each refers to the run in progress, not to its immediate predecessor.
         assert_eq!(
             run.schedule.as_ref().unwrap().after,
             Some(first.execution_id)
@@ -156,7 +156,7 @@ async fn incident(world: &World) -> IncidentRaised {
 }
 
 #[tokio::test]
-async fn nothing_is_submitted_for_an_owner_who_may_not_submit_any_more() {
+async fn nothing_is_submitted_if_the_owner_has_lost_the_submit_grant() {
     let (world, _services) = World::running(1).await;
     let _door = Door::open(&world, "intake").await;
     let schedule = ScheduleCreated {
@@ -169,7 +169,7 @@ async fn nothing_is_submitted_for_an_owner_who_may_not_submit_any_more() {
     assert!(
         raised
             .cause
-            .contains("`ann` does not have the grant `intent.submit`"),
+            .contains("`ann` no longer has the `intent.submit` grant"),
         "{}",
         raised.cause
     );
@@ -177,7 +177,7 @@ async fn nothing_is_submitted_for_an_owner_who_may_not_submit_any_more() {
 }
 
 #[tokio::test]
-async fn runs_that_are_too_late_are_told_and_the_last_one_is_made_up_for() {
+async fn missed_runs_raise_an_incident_and_only_the_last_is_caught_up() {
     let (world, _services) = World::running(1).await;
     let _door = Door::open(&world, "intake").await;
     let _worker = Worker::serve(&world.journal, Duration::ZERO).await;

@@ -1,4 +1,4 @@
-//! Limits for trusted publishers: new skills and versions may not take over or weaken installed ones.
+//! Restrictions on trusted publishers: new skills and versions cannot take over or weaken installed ones.
 
 use contracts::{
     bundle::TrustedPublisher,
@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::world::{World, actor, key, shop, trusting};
 
-/// The skill `shop` with a change, signed again.
+/// Returns the `shop` skill with a change applied, signed again.
 fn changed(change: impl Fn(&mut SkillManifest)) -> SkillManifest {
     let mut manifest = shop();
     manifest.signature = None;
@@ -59,7 +59,7 @@ async fn two_publishers() -> (World, super::world::Services) {
 }
 
 #[tokio::test]
-async fn another_publisher_takes_no_key() {
+async fn another_publisher_cannot_take_over_a_skill_key() {
     let (world, _services) = two_publishers().await;
     let issues = refused(
         &world,
@@ -69,11 +69,11 @@ async fn another_publisher_takes_no_key() {
         }),
     )
     .await;
-    only(&issues, "MANIFEST_INVALID", "held by the publisher `tests`");
+    only(&issues, "MANIFEST_INVALID", "belongs to publisher `tests`");
 }
 
 #[tokio::test]
-async fn another_skill_takes_no_entry_point() {
+async fn another_publisher_cannot_take_over_an_entry_point() {
     let (world, _services) = two_publishers().await;
     let issues = refused(
         &world,
@@ -83,11 +83,11 @@ async fn another_skill_takes_no_entry_point() {
         }),
     )
     .await;
-    only(&issues, "MANIFEST_INVALID", "that of `test.shop`");
+    only(&issues, "MANIFEST_INVALID", "already used by `test.shop`");
 }
 
 #[tokio::test]
-async fn one_publisher_runs_two_skills_by_one_entry_point() {
+async fn one_publisher_can_share_an_entry_point_between_two_skills() {
     let (world, _services) = two_publishers().await;
     let second = changed(|manifest| manifest.skill.key = "test.shop-again".to_owned());
     world
@@ -96,7 +96,7 @@ async fn one_publisher_runs_two_skills_by_one_entry_point() {
 }
 
 #[tokio::test]
-async fn a_new_version_lowers_no_action() {
+async fn new_version_cannot_lower_an_actions_effect_or_risk() {
     let (world, _services) = two_publishers().await;
     let lower = changed(|manifest| {
         manifest.skill.version = "1.1.0".to_owned();
@@ -116,9 +116,9 @@ async fn a_new_version_lowers_no_action() {
     }
 }
 
-/// A version without an action does not make room for a weaker one in the version after it.
+/// Removing an action in one version does not allow a weaker form of it in the next.
 #[tokio::test]
-async fn what_an_older_version_said_of_an_action_counts() {
+async fn action_is_compared_with_its_declaration_in_older_versions() {
     let (world, _services) = two_publishers().await;
     let without = changed(|manifest| {
         manifest.skill.version = "1.1.0".to_owned();
@@ -163,7 +163,8 @@ async fn two_administrators_lower_an_effect_and_later_versions_keep_it() {
         "MANIFEST_INVALID",
         "a second administrator",
     );
-    // Neither the same person, a borrowed name, an agent nor another manifest confirms it.
+    // The request cannot be confirmed by the same user, by that user acting as another, by an agent, or with a
+    // different manifest.
     let borrowed = Actor {
         via: Some("root".parse().unwrap()),
         ..admin("other")

@@ -21,13 +21,12 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Serves `shop`. Each call lasts for `takes`.
+    /// Serves `shop`. Each call has the duration `takes`.
     pub async fn serve(journal: &Arc<dyn Journal>, takes: Duration) -> Self {
         Self::serve_busy(journal, takes, 0).await
     }
 
-    /// Like [`Self::serve`], but the first `busy` calls of each key get the answer that the worker
-    /// is still working.
+    /// Like [`Self::serve`], but replies `inProgress` to the first `busy` calls for each key.
     pub async fn serve_busy(journal: &Arc<dyn Journal>, takes: Duration, busy: usize) -> Self {
         let worker = Self {
             calls: Arc::default(),
@@ -72,12 +71,12 @@ impl Worker {
         worker
     }
 
-    /// The number of calls for each key.
+    /// Returns the number of calls for each key.
     pub fn counts(&self) -> Vec<usize> {
         self.calls.lock().unwrap().values().map(Vec::len).collect()
     }
 
-    /// The highest number of simultaneous calls.
+    /// Returns the peak number of concurrent calls.
     pub fn widest(&self) -> usize {
         self.under_way.lock().unwrap().1
     }

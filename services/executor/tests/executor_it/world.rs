@@ -1,4 +1,4 @@
-//! A broker, the services that run executions, and the log from the view of intake.
+//! A broker, the services that run executions, and access to the log in the role of intake.
 
 use std::{
     process::Command,
@@ -42,7 +42,7 @@ use testkit::{
 /// The time limit for everything that a test waits for. It is generous because other tests share the cores.
 const PATIENCE: Duration = Duration::from_secs(90);
 
-/// The time after which the wake-ups of a dead process are delivered again.
+/// The delay before a dead process's unacknowledged messages are redelivered.
 const ACK_WAIT_MS: &str = "2000";
 
 pub struct World {
@@ -79,7 +79,7 @@ pub fn approver() -> Actor {
     actor("ann", &["execution.approve"])
 }
 
-/// An intent with a draft of `steps`.
+/// Returns an intent with a draft of `steps`.
 pub fn intent(steps: &Value) -> intake::Submission {
     intake::Submission {
         actor: actor("sam", &["intent.submit"]),
@@ -111,7 +111,7 @@ impl Services {
 }
 
 impl World {
-    /// A world with its services, the shipped policy, and the skill `shop`.
+    /// Creates a world with its services, the default policy, and the `shop` skill.
     pub async fn running(streams: u8) -> (Self, Services) {
         let world = Self::new(streams).await;
         let services = world.services();
@@ -128,7 +128,7 @@ impl World {
         }
     }
 
-    /// A broker with an installed log of `streams` streams.
+    /// Starts a broker and installs a log with `streams` streams.
     pub async fn new(streams: u8) -> Self {
         Self::on(
             vec![NatsServer::start(ServerOptions::default()).await],
@@ -137,7 +137,7 @@ impl World {
         .await
     }
 
-    /// Three brokers that replicate the log to each other.
+    /// Starts a cluster of three brokers that replicate the log.
     pub async fn on_three(streams: u8) -> Self {
         Self::on(Cluster::start(3).await.servers, streams).await
     }
@@ -150,8 +150,8 @@ impl World {
         Self::made(servers, wanted).await
     }
 
-    /// A broker with an account for the services, as in production. The default account gives no
-    /// notice of lost connections.
+    /// Starts a broker with an account for the services, as in production. The default account does not publish
+    /// disconnect events.
     pub async fn with_an_account() -> Self {
         let config = "accounts { CONTROL_PLANE { jetstream: enabled, users: [{ user: all, password: all }] } }\n\
                       no_auth_user: all\n";
@@ -162,7 +162,7 @@ impl World {
         Self::on(vec![NatsServer::start(options).await], 1).await
     }
 
-    /// A broker with a log that is installed with these options.
+    /// Starts a broker and installs a log with these options.
     pub async fn with(wanted: InstallOptions) -> Self {
         let server = NatsServer::start(ServerOptions::default()).await;
         Self::made(vec![server], wanted).await
@@ -204,7 +204,7 @@ impl World {
         Process::spawn(name, command, &log)
     }
 
-    /// The addresses of the brokers.
+    /// Returns the comma-separated broker URLs.
     pub fn url(&self) -> String {
         urls(&self.servers)
     }
@@ -216,7 +216,7 @@ impl World {
         path
     }
 
-    /// A failpoint that kills the process that reaches it, once.
+    /// Returns the settings for a failpoint that kills the first process to reach it.
     pub fn failpoint(&self, name: &str) -> Vec<(String, String)> {
         let mark = self.mark(name);
         vec![
@@ -232,7 +232,7 @@ impl World {
         self.directory.path().join(format!("{name}.reached"))
     }
 
-    /// Appends the events that `decide` returns for an execution. After each conflict it decides again.
+    /// Appends the events that `decide` returns for an execution, and decides again after each conflict.
     pub async fn decide<E>(
         &self,
         id: ExecutionId,
@@ -270,8 +270,8 @@ impl World {
             .unwrap();
             match self.journal.append(&envelope).await {
                 Ok(_) => head = Some(recorded.head()),
-                // While a new leader is being elected, nobody knows whether the event is stored.
-                // The log is read again and the decision repeated, as by every caller.
+                // During a leader election, it is unknown whether the event was stored. Reread the log and decide
+                // again, as every caller does.
                 Err(AppendError::Conflict { .. } | AppendError::Unavailable { .. }) => {
                     return false;
                 }
@@ -289,7 +289,7 @@ impl World {
         id
     }
 
-    /// Approves an open block, as a person who has seen the current plan.
+    /// Approves an open block as an approver who has seen the current plan.
     pub async fn approve(&self, id: ExecutionId, step: &str) -> Result<(), intake::Rejection> {
         self.decide(id, |state| {
             let known = intake::existing(state, id)?;
@@ -318,7 +318,7 @@ impl World {
         .unwrap();
     }
 
-    /// Activates `bundle` and waits for the verifier's answer.
+    /// Requests activation of `bundle` and waits until the verifier has activated it.
     pub async fn activate(&self, bundle: &Bundle) {
         let aggregate = AggregateId::policy(workspace());
         let history = self
@@ -343,7 +343,7 @@ impl World {
         self.ask_to_install(shop(), EventName::SkillInstalled).await;
     }
 
-    /// Requests an installation and waits for its answer, an event with the name `answer`.
+    /// Requests an installation and waits for its result, an event named `answer`.
     pub async fn ask_to_install(&self, manifest: SkillManifest, answer: EventName) -> Recorded {
         let root = actor("root", &["skill.install"]);
         self.ask_to_install_as(root, None, manifest, answer).await
@@ -378,7 +378,7 @@ impl World {
             _ => None,
         });
         assert!(self.append(&aggregate, state.head, events).await);
-        // The history also contains the answers to earlier installations.
+        // The history also contains the results of earlier installations.
         let answered = |event: &Event| match event {
             Event::SkillInstalled(installed) => Some(installed.installation_id),
             Event::SkillRejected(rejected) => Some(rejected.installation_id),
@@ -388,7 +388,7 @@ impl World {
         self.until_any(&aggregate, is_answer).await
     }
 
-    /// The whole history of an execution.
+    /// Returns the whole history of an execution.
     pub async fn history(&self, id: ExecutionId) -> Vec<Recorded> {
         let aggregate = AggregateId::execution(workspace(), id);
         let history = self
@@ -448,7 +448,7 @@ impl World {
         let history = self.journal.load(aggregate, Read::Confirmed).await.unwrap();
         let history: Vec<Recorded> = history.into_iter().map(|(_, recorded)| recorded).collect();
         panic!(
-            "`{aggregate}` has not what is waited for after {PATIENCE:?}: {:#?}",
+            "timed out after {PATIENCE:?} waiting for an event of `{aggregate}`: {:#?}",
             names(&history)
         );
     }
@@ -465,11 +465,11 @@ impl World {
         let aggregate = AggregateId::execution(workspace(), id);
         match self.until_any(&aggregate, is_last).await.event {
             Event::StepBlocked(blocked) => blocked.plan_hash,
-            event => panic!("{} is no block", event.name()),
+            event => panic!("expected a block, got {}", event.name()),
         }
     }
 
-    /// Waits for the end of an execution. Returns its whole history after checking it.
+    /// Waits for an execution to finish, checks its history, and returns it.
     pub async fn finished(&self, id: ExecutionId) -> Vec<Recorded> {
         let scope = Scope::Aggregate(AggregateId::execution(workspace(), id));
         let mut tail = self
@@ -494,7 +494,7 @@ impl World {
         let history = self.history(id).await;
         assert!(
             ended.is_ok(),
-            "no end after {PATIENCE:?}: {:#?}",
+            "the execution did not finish within {PATIENCE:?}: {:#?}",
             names(&history)
         );
         check(&history);
@@ -536,7 +536,7 @@ pub fn names(history: &[Recorded]) -> Vec<String> {
         .collect()
 }
 
-/// Checks the rules for every finished history: it can be folded, and each step has at most one end.
+/// Checks the invariants of a finished history: it can be folded, and each step completes at most once.
 pub fn check(history: &[Recorded]) {
     let state = Execution::fold(history);
     assert!(
@@ -549,7 +549,7 @@ pub fn check(history: &[Recorded]) {
         if let Event::StepCompleted(event) = &recorded.event {
             assert!(
                 ends.insert(event.step_id.clone()),
-                "two ends: {:#?}",
+                "a step completed twice: {:#?}",
                 names(history)
             );
         }
@@ -560,7 +560,7 @@ pub fn key() -> ed25519_dalek::SigningKey {
     skills::key::keygen([7; 32])
 }
 
-/// The shipped policy, extended by trust in the publisher of `shop`.
+/// Returns the default policy bundle with the publisher of `shop` added as trusted.
 pub fn trusting() -> Bundle {
     let mut bundle = ::policy::shipped::default_bundle();
     bundle.trust.publishers.push(TrustedPublisher {
@@ -575,7 +575,7 @@ pub fn trusting() -> Bundle {
     bundle
 }
 
-/// A skill with one action of each kind of effect, served as `shop`.
+/// Returns a skill with one action for each kind of effect, served as `shop`.
 pub fn shop() -> SkillManifest {
     let action = |effect: &str, risk: &str| {
         json!({
@@ -599,7 +599,7 @@ pub fn shop() -> SkillManifest {
             "look": action("read", "low"),
             "refund": action("money", "medium"),
             "delete": action("irreversible", "high"),
-            // The manifest does not state that the worker remembers keys.
+            // The manifest does not declare that the worker deduplicates by key.
             "post": { "input": { "type": "object" }, "output": { "type": "object" }, "effect": "external", "risk": "medium" },
         }},
     }))
