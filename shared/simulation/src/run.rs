@@ -1,4 +1,4 @@
-//! Runs many worlds, one after the other on each core, and sums up the results.
+//! Runs many simulations, sequentially on each core, and aggregates the results.
 
 use std::{
     fmt,
@@ -23,13 +23,13 @@ use crate::{
     world,
 };
 
-/// The worlds to run.
+/// The simulations to run.
 #[derive(Debug, Clone, Copy)]
 pub struct Worlds {
     pub from: u64,
     pub seeds: u64,
     pub threads: usize,
-    /// The rows of the read model are compared for one world in this many; 0 for none.
+    /// The read model's rows are checked for every Nth seed. 0 disables the check.
     pub read_model_every: u64,
 }
 
@@ -42,7 +42,7 @@ pub struct Summary {
     pub failure: Option<Failure>,
 }
 
-/// A world in which something went wrong.
+/// A simulation that violated a rule.
 #[derive(Debug)]
 pub struct Failure {
     pub seed: u64,
@@ -50,8 +50,8 @@ pub struct Failure {
     pub script: Script,
 }
 
-/// Runs the worlds until one goes wrong. Each thread calls `begin` first. `progress` gets the
-/// number of worlds that are done.
+/// Runs the simulations until one fails. Each thread calls `begin` first. `progress` receives the number of
+/// finished simulations.
 pub fn run(worlds: Worlds, begin: &(impl Fn() + Sync), progress: impl Fn(u64)) -> Summary {
     world::prepare();
     let next = AtomicU64::new(0);
@@ -152,7 +152,7 @@ impl Summary {
 }
 
 impl Failure {
-    /// Replaces the script by a shorter one that breaks the same rule, if there is one.
+    /// Replaces the script with a shorter one that violates the same rule, if there is one.
     #[must_use]
     pub fn shrunk(self, judge: &Arc<Judge>) -> Self {
         let script = shrink(&self.script, self.violation.rule, judge);
@@ -170,16 +170,12 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "seed {} goes wrong: {}", self.seed, self.violation)?;
+        writeln!(f, "seed {} failed: {}", self.seed, self.violation)?;
+        writeln!(f, "\nshortest failing script found:\n\n{}", self.script)?;
         writeln!(
             f,
-            "\nthe shortest script found that does so:\n\n{}",
-            self.script
-        )?;
-        writeln!(
-            f,
-            "run it again:      cargo run -p simulation -- --from {} --seeds 1\n\
-             or as a story:     cargo run -p simulation -- tell <file with the script>",
+            "to reproduce:      cargo run -p simulation -- --from {} --seeds 1\nto print history:  cargo \
+             run -p simulation -- tell <script file>",
             self.seed
         )
     }

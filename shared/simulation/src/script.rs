@@ -1,9 +1,7 @@
-//! A history before it happens: what is done to the world, and when. It is drawn from a seed or
-//! written down.
+//! A script: the actions of a simulation and their times. It is generated from a seed or written manually.
 //!
-//! A failure prints its script as text, and a scenario keeps it as text. Each line has one action.
-//! Before it stands the instant in seconds, or the event that the action waits for and the seconds
-//! since that event.
+//! A failure prints its script as text, and scenarios are stored in the same format. Each line has one action,
+//! preceded by its time in seconds, or by the event that it waits for and the delay in seconds after that event.
 
 mod text;
 
@@ -17,15 +15,14 @@ use contracts::{
 /// Everything that determines a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Script {
-    /// The seed of the noise: latencies, moods of workers, and the messages that an outage
-    /// swallows.
+    /// The seed for latencies, worker behavior, and the messages that an outage drops.
     pub seed: u64,
     pub wire: Wire,
     pub workers: Workers,
     pub ending: Ending,
     /// The number of streams over which executions are spread.
     pub streams: u8,
-    /// The actions in the order of their instants. Those that wait for an event come last.
+    /// The actions in time order. Those that wait for an event come last.
     pub actions: Vec<Timed>,
 }
 
@@ -37,34 +34,34 @@ pub struct Timed {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum When {
-    /// Milliseconds since the world began.
+    /// Milliseconds since the simulation started.
     At(u64),
-    /// Milliseconds since an event of this name was first stored for an execution.
+    /// Milliseconds since an event with this name was first stored for an execution.
     After { of: Name, event: EventName, ms: u64 },
 }
 
-/// The delays of messages between a process and the broker.
+/// The latency of messages between a process and the broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wire {
     Prompt,
-    /// Mostly prompt, sometimes late, rarely by seconds.
+    /// Usually immediate, sometimes delayed, and in rare cases by seconds.
     Noisy,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Workers {
-    /// Workers do at once what they are asked.
+    /// Workers perform every request immediately.
     Honest,
-    /// Workers fail, answer late, or never answer.
+    /// Workers may fail, respond late, or never respond.
     Moody,
 }
 
-/// The behaviour of people once the faults have stopped.
+/// The behavior of users after the faults have stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
-    /// People answer whatever waits for them.
+    /// Users respond to everything that is waiting for them.
     Promise,
-    /// People answer nothing, so that every expiry comes.
+    /// Users never respond, so everything that waits for them expires.
     Silence,
 }
 
@@ -76,14 +73,14 @@ pub struct Instance {
     pub number: u8,
 }
 
-/// The name of an execution: `e1`, `e2` and so on, in the order in which they are first asked for.
+/// The name of an execution: `e1`, `e2` and so on, in order of first submission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(pub u8);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     Submit(Submit),
-    /// Sends the same request once more, or another one under its key.
+    /// Sends the same request again, or a different one with the same idempotency key.
     Repeat {
         of: Name,
         other_body: bool,
@@ -95,7 +92,7 @@ pub enum Action {
         plan: Plan,
         via: u8,
     },
-    /// `plan.compile` without one.
+    /// `plan.compile` without a draft.
     AskPlan {
         of: Name,
         via: u8,
@@ -115,20 +112,20 @@ pub enum Action {
         of: Name,
         via: u8,
     },
-    /// Controls a run by its own id: the run under way, or the last one.
+    /// Controls the active run, or else the last one, by its run ID.
     Control {
         of: Name,
         what: Control,
         via: u8,
     },
-    /// Says what became of a step that failed or may have been done.
+    /// Resolves a step that failed or has an unknown outcome.
     Resolve {
         of: Name,
         by: Person,
         said: Said,
         via: u8,
     },
-    /// Tells an execution of what happened outside, or says something about it.
+    /// Sends a signal, comment, caller report or correction to an execution.
     Tell {
         of: Name,
         what: Told,
@@ -146,7 +143,7 @@ pub enum Action {
         skill: Skill,
         via: u8,
     },
-    /// Holds back everything new, or a part of it.
+    /// Places a hold on all new work, or on part of it.
     Hold {
         what: Covered,
         via: u8,
@@ -155,10 +152,10 @@ pub enum Action {
         what: Covered,
         via: u8,
     },
-    /// Has something asked for every minute.
+    /// Creates a schedule that runs every minute.
     Schedule {
         plan: Plan,
-        /// Whether a run is left out while an earlier one is under way.
+        /// Whether a run is skipped while an earlier one is active.
         skips: bool,
         via: u8,
     },
@@ -189,25 +186,25 @@ pub enum Action {
         who: Instance,
         ms: i64,
     },
-    /// A change of leaders: nothing is answered, and some of what was sent is stored.
+    /// A leader change: no request gets a response, although some are stored.
     Outage {
         ms: u64,
     },
-    /// The broker has no room, and refuses to store anything.
+    /// The broker is out of storage and rejects all writes.
     Full {
         ms: u64,
     },
-    /// The answers to the next appends of a process are lost.
+    /// The responses to the next appends of a process are lost.
     LoseAnswers {
         who: Instance,
         count: u32,
     },
-    /// The next acknowledgements of a process are lost.
+    /// The next acknowledgments of a process are lost.
     LoseAcks {
         who: Instance,
         count: u32,
     },
-    /// Messages are delivered once more, to any process: those that are held, or all of them.
+    /// Messages are redelivered to any process: either the unacknowledged ones, or all of them.
     DeliverAgain {
         what: Again,
     },
@@ -217,7 +214,7 @@ pub enum Action {
     },
     /// Every connection is lost and restored.
     Reconnect,
-    /// Everything stands still at the same time, including the broker.
+    /// The whole system pauses at once, including the broker.
     Jump {
         ms: u64,
     },
@@ -241,7 +238,7 @@ pub struct Vote {
     pub of: Name,
     pub by: Person,
     pub approves: bool,
-    /// The time between looking at the block and voting.
+    /// The delay between reading the block and voting.
     pub thinks_ms: u64,
     pub shows: Shown,
     pub via: u8,
@@ -252,25 +249,25 @@ pub enum Control {
     Pause,
     Resume,
     Retry,
-    /// A retry that does the first step again too.
+    /// A retry that also repeats the first step.
     Again,
     Abort,
 }
 
-/// What a person says became of a step.
+/// The resolution that a person submits for a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Said {
     Done,
-    /// It was done, with an output that its action cannot have.
+    /// Done, with an output that is invalid for the step's action.
     Misfit,
     NotDone,
     Again,
 }
 
-/// The content that a voter claims to have looked at.
+/// The content that a voter claims to have reviewed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shown {
-    /// Plan, inputs and block as they were.
+    /// The actual plan, inputs and block.
     Everything,
     Nothing,
     OtherPlan,
@@ -281,11 +278,11 @@ pub enum Shown {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Again {
     Held,
-    /// Every message, as after a broker that lost the acknowledgements of its consumers.
+    /// Every message, as if the broker had lost the acknowledgments of its consumers.
     Everything,
 }
 
-/// The point at which a process dies.
+/// The point at which a process crashes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Point {
     Now,
@@ -300,48 +297,48 @@ pub enum Point {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Person {
-    /// Submits intents, and may vote, but not on her own.
+    /// Submits intents and can vote, except on her own.
     Ada,
-    /// Submits intents, and may not vote.
+    /// Submits intents and cannot vote.
     Bob,
     Grace,
     Heidi,
-    /// Offers drafts, and may do nothing else.
+    /// Can only submit drafts.
     Pat,
     /// Operates runs, policies and skills.
     Root,
     /// An agent that submits intents and starts executions.
     Bot,
-    /// A worker, which reports what it has done.
+    /// A worker that reports its results.
     Walt,
     /// Places holds on all workspaces.
     Olga,
 }
 
-/// The work that an intent asks for.
+/// The work that an intent requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Plan {
     /// A built-in step, then a note of its output.
     Echo,
-    /// Two steps, one after the other. The second uses the output of the first.
+    /// Two sequential steps. The second uses the output of the first.
     Chain,
-    /// Two steps at the same time, then a third.
+    /// Two parallel steps, then a third.
     Pair,
-    /// A step that runs by itself, and one that a person must approve.
+    /// A step that runs automatically, and one that requires approval.
     Change,
     /// A payment. The amount is known only after it has been looked up.
     Pay,
-    /// A step that cannot be undone.
+    /// An irreversible step.
     Erase,
-    /// Steps that let time pass, a short one and a long one.
+    /// A short and a long wait step.
     Wait,
-    /// A step that is tried again when it fails.
+    /// A step that is retried when it fails.
     Retry,
-    /// Many steps at the same time, two of which a person must approve.
+    /// Many parallel steps, two of which require approval.
     Wide,
     /// Steps of a second skill, which may be disabled.
     Mail,
-    /// A step that its worker completes later, between two ordinary ones.
+    /// A step that its worker completes asynchronously, between two ordinary ones.
     Later,
     /// A step that no bundle permits.
     Forbidden,
@@ -349,15 +346,15 @@ pub enum Plan {
     Broken,
     /// A playbook of the shop.
     Playbook,
-    /// No draft, so that an outside planner is asked.
+    /// No draft, so one is requested from an external planner.
     Absent,
-    /// Many quick steps, one after the other.
+    /// Many fast, sequential steps.
     Quick,
-    /// Steps that run only if something expensive was found, and steps that come after them.
+    /// Steps that run only if the amount found is large, and steps that follow them.
     Choice,
-    /// Steps that are undone if a later one fails, which it mostly does.
+    /// Steps that are compensated if a later one fails, which it usually does.
     Undo,
-    /// A step that waits for a message from outside, and one that uses it.
+    /// A step that waits for a signal, and one that uses its data.
     Gate,
     /// A charge that needs approval, and is refunded when a later step fails.
     Saga,
@@ -365,35 +362,35 @@ pub enum Plan {
     Payout,
 }
 
-/// What an execution is told.
+/// The kind of message that is sent to an execution.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Told {
     Signal,
-    /// Another message under the same name.
+    /// A signal with the same name and different data.
     Other,
     Comment,
     /// The requester disconnects, and then collects the result if there is one.
     Caller,
-    /// Other inputs for a step that waits for votes.
+    /// New inputs for a step that is pending approval.
     Correction,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Bundle {
     Base,
-    /// Asks for two people instead of one, and lets only smaller payments run by themselves.
+    /// Requires two approvers instead of one, and has a lower threshold for large payments.
     Strict,
-    /// Asks a person about every note, and blocks payments.
+    /// Requires approval for every note, and blocks payments.
     Closed,
-    /// Lets only a few notes a day run by themselves.
+    /// Allows only a few notes a day to run automatically.
     Limited,
-    /// Lets Grace vote for a period, and Heidi once half of the time for votes has passed.
+    /// Lets Grace vote during a fixed period, and Heidi after half of the voting time has elapsed.
     Deputies,
-    /// Limits the sum of the payments of a day.
+    /// Limits the daily total of payments.
     Budgeted,
-    /// Has that limit, and the approvers of `Deputies`.
+    /// Has the same budget, and the approvers of `Deputies`.
     BudgetedDeputies,
-    /// A bundle that does not validate.
+    /// A bundle that fails validation.
     Broken,
 }
 
@@ -403,7 +400,7 @@ pub enum Skill {
     /// A newer version of the shop.
     Shop2,
     Mail,
-    /// A manifest that is signed with a key that nobody trusts.
+    /// A manifest signed with an untrusted key.
     Forged,
 }
 
@@ -411,11 +408,11 @@ pub enum Skill {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Covered {
     All,
-    /// The skill of the shop.
+    /// The shop skill.
     Shop,
     /// The publisher of both skills.
     Publisher,
-    /// What Ada asks for.
+    /// Ada's executions.
     Ada,
     /// Everything in all workspaces.
     Everywhere,
@@ -462,8 +459,7 @@ impl Action {
         "jump",
     ];
 
-    /// Returns whether someone asks for the action through an intake. Otherwise it happens to the
-    /// world.
+    /// Returns whether the action is a request to an intake. All other actions are injected faults.
     pub const fn is_asked(&self) -> bool {
         match self {
             Self::Submit(_)
@@ -513,7 +509,7 @@ impl Instance {
     }
 }
 
-/// Every process of the world.
+/// Every simulated process.
 pub const INSTANCES: [Instance; 8] = [
     Instance::of(Service::Intake, 1),
     Instance::of(Service::Intake, 2),

@@ -1,5 +1,4 @@
-//! The conditions that all processes share on the way to the broker: time, latency, and changes of
-//! leaders.
+//! The network conditions that all processes share: time, latency, and leader changes of the broker.
 
 use std::{
     collections::BTreeMap,
@@ -22,25 +21,24 @@ use crate::{
     script::{self, Instance, Script},
 };
 
-/// The time at which every world begins.
+/// The start time of every simulation.
 pub const BEGINNING: &str = "2026-03-02T08:00:00Z";
 
-/// The longest time after a pause until a message that it held back arrives, in milliseconds.
+/// The maximum time after a pause until a message that it delayed arrives, in milliseconds.
 const WAKE_MS: u64 = 3000;
 
-/// The longest time that a message is on its way, in milliseconds.
+/// The maximum message latency, in milliseconds.
 const LATENCY_MS_MAX: u64 = 3000;
 
 /// A listener for each message that a process receives.
 type Ear = Box<dyn Fn(Incarnation, EventId) + Send + Sync>;
 
-/// The maximum number of races in a row that an intake may lose for one execution. Two are usual,
-/// because the driver learns of a turn while it writes. Without turns, quick steps would win
-/// dozens.
+/// The maximum number of consecutive races that an intake may lose for one execution. Two are typical, because the
+/// driver learns of a turn while it is writing. Without turns, fast steps would win dozens.
 const LOST_RACES_MAX: u32 = 8;
 
-/// The limit for the calls of all processes within one millisecond. Hundreds are usual, and
-/// thousands mean a loop.
+/// The maximum number of calls by all processes within one millisecond. Hundreds are typical, and thousands
+/// indicate a loop.
 const CALLS_MAX: u64 = 20_000;
 
 pub struct Sea {
@@ -52,20 +50,20 @@ pub struct Sea {
     /// The number of calls in the latest millisecond, and that millisecond.
     calls: Mutex<(u64, u64)>,
     spinning: AtomicBool,
-    /// The number of races that each process has lost in a row, by aggregate.
+    /// The number of consecutive races that each process has lost, by aggregate.
     lost_races: Mutex<BTreeMap<(Instance, AggregateId), u32>>,
     kept_out: OnceLock<(Instance, AggregateId)>,
     ear: OnceLock<Ear>,
 }
 
 struct Weather {
-    /// The broker answers nobody before this instant.
+    /// The broker does not respond before this time.
     outage_until: Instant,
-    /// The broker stores nothing before this instant.
+    /// The broker stores nothing before this time.
     full_until: Instant,
-    /// True if messages travel at once, whatever the script says.
+    /// True if messages have no latency, regardless of the script.
     calm: bool,
-    /// The last time at which everything stood still.
+    /// The last time at which the whole system was paused.
     stood_still: Option<Instant>,
 }
 
@@ -80,8 +78,7 @@ impl Sea {
             weather: Mutex::new(Weather {
                 outage_until: now,
                 full_until: now,
-                // True until every process is there, because the start of the processes is not
-                // under test.
+                // True until every process has started, because startup is not under test.
                 calm: true,
                 stood_still: None,
             }),
@@ -93,7 +90,7 @@ impl Sea {
         }
     }
 
-    /// Lets messages travel as the script says from now on.
+    /// Applies the script's latency from now on.
     pub fn begin(&self) {
         self.weather().calm = false;
     }
@@ -102,7 +99,7 @@ impl Sea {
         self.weather.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The true time.
+    /// Returns the true time.
     pub fn now(&self) -> Timestamp {
         self.beginning.plus_ms(self.elapsed_ms())
     }
@@ -111,7 +108,7 @@ impl Sea {
         u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Converts a time of the world to an instant of the runtime's clock.
+    /// Converts a simulated timestamp to an `Instant` of the runtime's clock.
     pub fn instant_of(&self, at: Timestamp) -> Instant {
         self.began + Duration::from_millis(at.since_ms(self.beginning))
     }
@@ -155,7 +152,7 @@ impl Sea {
         self.weather().stood_still = Some(Instant::now());
     }
 
-    /// Returns whether everything stood still so recently that an old message may still arrive.
+    /// Returns whether the whole system was paused so recently that an old message may still arrive.
     pub fn stood_still_lately(&self) -> bool {
         let weather = self.weather();
         weather
@@ -174,7 +171,7 @@ impl Sea {
         }
     }
 
-    /// The longest time that a message is on its way, in milliseconds.
+    /// Returns the maximum message latency, in milliseconds.
     pub fn latency_ms_max(&self) -> u64 {
         match self.wire {
             script::Wire::Prompt => 0,
@@ -182,8 +179,8 @@ impl Sea {
         }
     }
 
-    /// Counts a race that an intake won or lost against another writer. If messages take time,
-    /// nothing is counted, because the driver may learn of a turn too late.
+    /// Counts a race that an intake won or lost against another writer. Nothing is counted if messages have
+    /// latency, because the driver may then learn of a turn too late.
     pub fn raced(&self, who: Instance, aggregate: &AggregateId, has_won: bool) {
         if self.latency_ms_max() > 0 || who.service != Service::Intake {
             return;
@@ -204,18 +201,18 @@ impl Sea {
         }
     }
 
-    /// The process that never got its turn, and the aggregate that it wanted to write to.
+    /// Returns the process that never got its turn, and the aggregate that it tried to write to.
     pub fn kept_out(&self) -> Option<&(Instance, AggregateId)> {
         self.kept_out.get()
     }
 
-    /// Returns whether processes call more and more while time stands still. From then on no call
-    /// is answered, so that the world ends.
+    /// Returns whether processes are in a busy loop that keeps time from advancing. From then on no call gets a
+    /// response, so that the simulation ends.
     pub fn is_spinning(&self) -> bool {
         self.spinning.load(Ordering::Relaxed)
     }
 
-    /// Counts a call. Returns false if there were so many in one instant that they would never end.
+    /// Counts a call. Returns false if the number of calls in one millisecond indicates an endless loop.
     pub fn admits(&self) -> bool {
         let now = self.elapsed_ms();
         let mut calls = self.calls.lock().unwrap_or_else(PoisonError::into_inner);
@@ -229,7 +226,7 @@ impl Sea {
         !self.is_spinning()
     }
 
-    /// The time that a message is on its way.
+    /// Returns the latency of a message.
     pub fn latency(&self, place: [u64; 3]) -> Duration {
         if self.wire == script::Wire::Prompt || self.weather().calm {
             return Duration::ZERO;

@@ -1,5 +1,5 @@
-//! Watches a world from outside: the growing log, the workers, and the answers to callers. Feeds
-//! the auditor, the counts and the transcript.
+//! Observes a simulation from outside: the log, the workers, and the responses to callers. Feeds the auditor, the
+//! coverage counts and the transcript.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,18 +33,18 @@ use crate::{
     transcript,
 };
 
-/// The time after which a schedule does not make up for every run: it runs every minute, and makes up for ten
-/// at most.
+/// The pause after which a schedule may not catch up on every run: it runs every minute and catches up on at most
+/// ten runs.
 const MISSED_AFTER_MS: u64 = 9 * 60_000;
-/// A time by which no clock has left the day on which the world began.
+/// An elapsed time within which every clock is still on the day on which the simulation started.
 const SAME_DAY_MS: u64 = 4 * 60 * 60_000;
 
 pub struct Seen {
     sea: Arc<Sea>,
     books: Mutex<Books>,
     asking: AtomicUsize,
-    /// Notified whenever something happens that may be waited for. Its waiters wake in the order in
-    /// which they came, so that a world can be repeated exactly.
+    /// Notified on every change that a task may be waiting for. Waiters wake in arrival order, which keeps the
+    /// simulation deterministic.
     happened: Notify,
     tells: bool,
 }
@@ -60,7 +60,7 @@ struct Books {
     orders: BTreeMap<Name, Order>,
     /// The names of the events that each execution has had.
     happened: BTreeSet<(ExecutionId, EventName)>,
-    /// True once the world has begun. Earlier events are not part of the story.
+    /// True once the script has started. Earlier events are not part of the transcript.
     begun: bool,
 }
 
@@ -71,12 +71,11 @@ pub struct Order {
     pub body: Map<String, Value>,
     pub key: Option<String>,
     pub id: Option<ExecutionId>,
-    /// True if the body that was accepted under the key is not this one. `None` until one is
-    /// accepted.
+    /// True if a different body was accepted with the idempotency key. `None` until a body is accepted.
     pub took_other: Option<bool>,
 }
 
-/// A guard. While it lives, someone waits for an answer.
+/// A guard that exists while a caller is waiting for a response.
 pub struct Asking(Arc<Seen>);
 
 impl Drop for Asking {
@@ -129,7 +128,7 @@ impl Seen {
         self.asking.load(Ordering::Relaxed) > 0
     }
 
-    /// Adds a line to the transcript, if one was asked for.
+    /// Adds a line to the transcript, if it is enabled.
     pub fn tell(&self, line: impl FnOnce() -> String) {
         if self.tells {
             let line = transcript::line(self.sea.elapsed_ms(), &line());
@@ -177,7 +176,7 @@ impl Seen {
         self.books().auditor.delivered(to, wake);
     }
 
-    /// Takes a request that has reached a worker. `at` is the time at which it was sent.
+    /// Checks a request that reached a worker. `at` is the time at which it was sent.
     pub fn dispatched(&self, at: Timestamp, dispatch: &Dispatch<'_>) {
         self.tell(|| {
             format!(
@@ -196,12 +195,12 @@ impl Seen {
             .effect(at, key, attempt, execution, step);
     }
 
-    /// Informs the oracle of what a person does.
+    /// Reports a person's action to the oracle.
     pub fn oracle(&self, inform: impl FnOnce(&mut Oracle)) {
         inform(&mut self.books().oracle);
     }
 
-    /// Checks an effect against the promises of the product.
+    /// Checks an effect against the product's guarantees.
     pub fn performed(&self, effect: &Effect) {
         let mut books = self.books();
         if self.sea.elapsed_ms() > SAME_DAY_MS {
@@ -219,7 +218,7 @@ impl Seen {
 
     pub fn unreadable(&self, subject: &str) {
         let at = self.sea.now();
-        let detail = format!("a request on `{subject}`");
+        let detail = format!("a request on `{subject}` is unreadable");
         self.books().found(Rule::Unreadable, None, detail, at);
     }
 
@@ -260,7 +259,7 @@ impl Seen {
         self.books().auditor.is_scheduled()
     }
 
-    /// Checks that schedules have run at all their times. Nothing may be left to be done.
+    /// Checks that schedules have run at every scheduled time. The system must be idle.
     pub fn rests_scheduled(&self) {
         let at = self.sea.now();
         self.books().auditor.rests_scheduled(at);
@@ -308,7 +307,7 @@ impl Seen {
         self.happened.notify_waiters();
     }
 
-    /// Waits until an execution has an event of this name.
+    /// Waits until an execution has an event with this name.
     pub async fn happens(&self, name: Name, event: EventName) {
         loop {
             let mut heard = pin!(self.happened.notified());
@@ -326,8 +325,7 @@ impl Seen {
         id.is_some_and(|id| books.happened.contains(&(id, event)))
     }
 
-    /// Notes that a body was accepted under the key of an order. From then on, no other body may be
-    /// accepted.
+    /// Records that a body was accepted with an order's idempotency key. No other body may be accepted afterward.
     pub fn took(&self, name: Name, other_body: bool) {
         let at = self.sea.now();
         let mut books = self.books();
@@ -337,7 +335,7 @@ impl Seen {
         let took_other = *order.took_other.get_or_insert(other_body);
         if took_other != other_body {
             let id = order.id;
-            let detail = "two bodies were taken under one key".to_owned();
+            let detail = "two different bodies were accepted with one key".to_owned();
             books.found(Rule::KeyReused, id, detail, at);
         }
     }
@@ -362,7 +360,8 @@ impl Seen {
     pub fn is_sound(&self) -> bool {
         if self.sea.is_spinning() {
             let at = self.sea.now();
-            let detail = "processes call the broker without end, and time stands still".to_owned();
+            let detail = "processes call the broker in an endless loop while time does not advance"
+                .to_owned();
             self.books().found(Rule::Stuck, None, detail, at);
         }
         if let Some((who, aggregate)) = self.sea.kept_out() {
@@ -394,7 +393,7 @@ impl Seen {
             .collect();
         let id = open.first().and_then(AggregateId::execution_id);
         let detail = format!(
-            "still open: {}; still held: {}",
+            "still open: {}; still unacknowledged: {}",
             names.join(", "),
             unacknowledged.join(", ")
         );

@@ -1,5 +1,4 @@
-//! The simulated workspace: people with credentials, policy bundles, signed skills, and the plans
-//! that are asked for.
+//! The simulated workspace: users with credentials, policy bundles, signed skills, and the plans to submit.
 
 pub mod payments;
 
@@ -29,17 +28,16 @@ use crate::script::{Bundle, Covered, Person, Plan, Skill};
 pub const SHOP: &str = "shop";
 pub const MAIL: &str = "mail";
 
-/// The time limits of steps, in milliseconds. The broker gives a held message to another process
-/// after a time between these two.
+/// The timeouts of steps, in milliseconds. The time after which the broker redelivers an unacknowledged message is
+/// between these two.
 const TIMEOUT_MS: u64 = 3_000;
 const TIMEOUT_MS_LONG: u64 = 40_000;
 
-/// The time for which a vote stays open, in milliseconds. It is short, so that most histories have
-/// an expiry.
+/// How long a block stays open for votes, in milliseconds. It is short, so that most histories include an expiry.
 pub const EXPIRES_MS: u64 = 20_000;
 
-/// The number of steps in a plan of quick ones. It is large enough for somebody to lose many races
-/// in a row.
+/// The number of steps in the plan of fast steps. It is large enough for another writer to lose many consecutive
+/// races.
 const QUICK_STEPS: u32 = 40;
 
 /// The schedule that runs every minute.
@@ -55,29 +53,30 @@ pub struct Shop {
     manifests: BTreeMap<Skill, Value>,
 }
 
-/// The workspace of every world. It is made once, because signatures are expensive.
+/// The workspace of every simulation. It is created once, because signing is expensive.
 pub static THE_SHOP: LazyLock<Shop> = LazyLock::new(Shop::open);
 
 impl Shop {
     #[expect(
         clippy::expect_used,
-        reason = "fixed documents: they are either right or the simulation is wrong"
+        reason = "the documents are constants, so a failure is a bug in the simulation"
     )]
     fn open() -> Self {
         let principals = Person::ALL.iter().map(|person| credential(*person));
         let bundles = Bundle::ALL.iter().map(|kind| {
-            let document = serde_json::to_value(bundle(*kind)).expect("a bundle is JSON");
+            let document =
+                serde_json::to_value(bundle(*kind)).expect("a bundle serializes to JSON");
             (*kind, document)
         });
         let manifests = Skill::ALL.iter().map(|kind| {
-            let manifest = manifest(*kind).expect("a manifest as it should be");
+            let manifest = manifest(*kind).expect("the manifest is valid");
             (
                 *kind,
-                serde_json::to_value(manifest).expect("a manifest is JSON"),
+                serde_json::to_value(manifest).expect("a manifest serializes to JSON"),
             )
         });
         Self {
-            workspace: "sim".parse().expect("a workspace's id"),
+            workspace: "sim".parse().expect("the workspace ID is valid"),
             principals: Document {
                 principals: principals.collect(),
             },
@@ -95,7 +94,7 @@ impl Shop {
     }
 }
 
-/// The token of a person. It is not random, because it protects nothing.
+/// Returns a person's token. It is not random, because it protects nothing.
 pub fn token_of(person: Person) -> String {
     let mut bytes = [0; 32];
     for (byte, letter) in bytes.iter_mut().zip(person.as_str().bytes().cycle()) {
@@ -171,10 +170,10 @@ fn credential(person: Person) -> Credential {
 
 #[expect(
     clippy::expect_used,
-    reason = "fixed documents: they are either right or the simulation is wrong"
+    reason = "the names are constants, so a failure is a bug in the simulation"
 )]
 pub fn principal(person: Person) -> PrincipalId {
-    person.as_str().parse().expect("a principal's id")
+    person.as_str().parse().expect("the principal ID is valid")
 }
 
 pub fn workspace_of(person: Person) -> WorkspaceId {
@@ -184,7 +183,7 @@ pub fn workspace_of(person: Person) -> WorkspaceId {
     }
 }
 
-/// What a hold covers, as a request names it.
+/// Returns the scope of a hold, as a request specifies it.
 #[expect(clippy::expect_used, reason = "fixed values")]
 pub fn scope(what: Covered) -> HoldScope {
     let scope = match what {
@@ -193,7 +192,7 @@ pub fn scope(what: Covered) -> HoldScope {
         Covered::Publisher => "publisher:acme",
         Covered::Ada => "actor:ada",
     };
-    scope.parse().expect("a scope")
+    scope.parse().expect("the scope is valid")
 }
 
 const PUBLISHER: [u8; 32] = [7; 32];
@@ -284,7 +283,7 @@ forbid (principal, action in Action::"run", resource)
 when { resource.effect == Effect::"money" };
 "#;
 
-/// The number of notes of one person that run by themselves in a day, where the bundle limits them.
+/// The number of notes per person and day that run automatically, under the bundle that limits them.
 pub const NOTES_MAX: usize = 2;
 
 fn limited() -> String {
@@ -326,7 +325,7 @@ fn manifest(kind: Skill) -> Result<SkillManifest, Box<dyn std::error::Error>> {
                     json!({ "minor": "/amount/minor", "currency": "/amount/currency" }),
                 );
             }
-            // The worker does a repeated call once more, and the manifest says so.
+            // The worker does not deduplicate repeated calls, and the manifest declares that.
             let mut change = action(&text, &done, "write", "medium");
             if let Some(change) = change.as_object_mut() {
                 change.insert("remembersKeys".to_owned(), json!(false));
@@ -389,7 +388,7 @@ fn manifest(kind: Skill) -> Result<SkillManifest, Box<dyn std::error::Error>> {
     Ok(sign(&manifest, &keygen(signer), validity)?)
 }
 
-/// The body of `intent.submit` for a plan. `salt` tells one request from another.
+/// Returns the body of `intent.submit` for a plan. `salt` distinguishes requests from each other.
 pub fn intent(workspace: &WorkspaceId, plan: Plan, salt: &str) -> Map<String, Value> {
     let mut body = Map::new();
     body.insert("workspaceId".to_owned(), json!(workspace));
@@ -403,7 +402,7 @@ pub fn intent(workspace: &WorkspaceId, plan: Plan, salt: &str) -> Map<String, Va
     body
 }
 
-/// Steps that may be skipped, and a step for each item of a list.
+/// Returns steps that may be skipped, and a step for each item of a list.
 fn choice(step: impl Fn(&str, &str, &[&str]) -> Value) -> Vec<Value> {
     vec![
         step("look", "shop/look", &[]),
@@ -428,10 +427,10 @@ fn choice(step: impl Fn(&str, &str, &[&str]) -> Value) -> Vec<Value> {
     ]
 }
 
-/// The name of the message that a gate waits for.
+/// The name of the signal that a gate waits for.
 pub const GATE: &str = "gate";
 
-/// Steps that are undone if the last one fails.
+/// Returns steps that are compensated if the last one fails.
 fn undone(salt: &str) -> Vec<Value> {
     let text = |text: &str| json!({ "text": format!("{text} of {salt}") });
     vec![
@@ -458,7 +457,7 @@ fn undone(salt: &str) -> Vec<Value> {
     ]
 }
 
-/// The draft of a plan. `None` if the intent brings no draft.
+/// Returns the draft of a plan, or `None` if the intent includes no draft.
 pub fn draft(plan: Plan, salt: &str) -> Option<Value> {
     let step = |id: &str, uses: &str, needs: &[&str]| json!({ "id": id, "uses": uses, "needs": needs, "with": { "text": format!("{id} of {salt}") } });
     let from = |id: &str, uses: &str, of: &str| json!({ "id": id, "uses": uses, "with": { "text": { "$from": format!("/steps/{of}/output/text") } } });

@@ -1,4 +1,4 @@
-//! Looks for a shorter history that goes wrong in the same way.
+//! Searches for a shorter script that violates the same rule.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use crate::{
     world,
 };
 
-/// The maximum number of worlds that are run to shorten one script.
+/// The maximum number of simulations that are run to shrink one script.
 const TRIES_MAX: u32 = 400;
 
-/// Removes every action that is not needed to break `rule`, and simplifies the world.
+/// Removes every action that is not needed to violate `rule`, and simplifies the environment.
 pub fn shrink(script: &Script, rule: Rule, judge: &Arc<Judge>) -> Script {
     let mut shrinking = Shrinking {
         rule,

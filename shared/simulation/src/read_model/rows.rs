@@ -1,4 +1,4 @@
-//! The rows in the database, and the first that is not as expected.
+//! Reads the rows in the database and finds the first one that differs from the expected rows.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ pub struct Table {
     select: &'static str,
 }
 
-/// Lists the columns of a table once, for the query and for the messages about them.
+/// Lists the columns of a table once, for both the query and the error messages.
 macro_rules! table {
     ($name:literal, $first_key:literal $(, $key:literal)*; $($column:literal),*) => {
         Table {
@@ -79,7 +79,7 @@ pub enum Expected {
     Is(Cell),
     /// JSON with the same content.
     Says(Value),
-    /// Accepts every value. The state before a history broke is not checked here.
+    /// Matches any value. The state from before a history became corrupt is not checked here.
     Any,
 }
 
@@ -87,7 +87,7 @@ pub fn text(text: &(impl ToString + ?Sized)) -> Cell {
     Cell::Text(text.to_string())
 }
 
-/// Converts a sequence, a version or an instant. They stay far below 2⁶³.
+/// Converts a sequence, version or timestamp. These stay far below 2⁶³.
 pub fn integer(number: impl TryInto<i64>) -> Cell {
     Cell::Integer(number.try_into().unwrap_or(i64::MAX))
 }
@@ -102,7 +102,12 @@ impl fmt::Display for Cell {
             Self::Null => f.write_str("nothing"),
             Self::Integer(number) => write!(f, "{number}"),
             Self::Text(text) => write!(f, "`{text}`"),
-            Self::Blob(bytes) => write!(f, "{} bytes of `{}`", bytes.len(), Digest::of(bytes)),
+            Self::Blob(bytes) => write!(
+                f,
+                "{} bytes with digest `{}`",
+                bytes.len(),
+                Digest::of(bytes)
+            ),
         }
     }
 }
@@ -136,7 +141,7 @@ impl Expected {
     }
 }
 
-/// The rows of each table, by key.
+/// The rows of one table, by key.
 pub struct Rows {
     pub table: &'static Table,
     pub rows: BTreeMap<Vec<Cell>, Vec<Expected>>,
@@ -181,7 +186,7 @@ pub async fn compare(
 
 fn compare_table(expected: &Rows, found: &[SqliteRow]) -> Result<(), Difference> {
     let table = expected.table;
-    // The key is primary, so that no row can occur twice.
+    // The key is the primary key, so no row can occur twice.
     for row in found {
         let mut key = (0..row.len())
             .map(|index| cell(row, index))

@@ -1,4 +1,4 @@
-//! The text of a script: how it is written, and how it is read.
+//! Formats and parses the text form of a script.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -12,7 +12,7 @@ use super::{
     Point, Said, Script, Shown, Skill, Submit, Timed, Told, Vote, When, Wire, Workers,
 };
 
-/// A line that cannot be read.
+/// A line that cannot be parsed.
 #[derive(Debug, thiserror::Error)]
 #[error("line {line}: {why}")]
 pub struct InvalidScript {
@@ -20,7 +20,7 @@ pub struct InvalidScript {
     why: String,
 }
 
-/// Gives each value of an enum a word, for writing and for reading.
+/// Assigns a keyword to each variant of an enum, for formatting and parsing.
 macro_rules! words {
     ($($type:ident { $($word:literal = $value:ident),+ $(,)? })+) => {$(
         impl $type {
@@ -43,7 +43,7 @@ macro_rules! words {
             fn from_str(text: &str) -> Result<Self, String> {
                 match text {
                     $($word => Ok(Self::$value),)+
-                    _ => Err(format!("`{text}` is none of {}", [$($word),+].join(", "))),
+                    _ => Err(format!("invalid value `{text}`: expected one of {}", [$($word),+].join(", "))),
                 }
             }
         }
@@ -142,7 +142,7 @@ impl FromStr for Name {
         let number = text.strip_prefix('e').and_then(|rest| rest.parse().ok());
         number
             .map(Self)
-            .ok_or_else(|| format!("`{text}` is no execution such as `e1`"))
+            .ok_or_else(|| format!("invalid execution `{text}`: expected a name such as `e1`"))
     }
 }
 
@@ -159,7 +159,12 @@ impl FromStr for Instance {
         INSTANCES
             .into_iter()
             .find(|instance| instance.to_string() == text)
-            .ok_or_else(|| format!("`{text}` is no process such as `{}-1`", Service::Executor))
+            .ok_or_else(|| {
+                format!(
+                    "invalid process `{text}`: expected a name such as `{}-1`",
+                    Service::Executor
+                )
+            })
     }
 }
 
@@ -167,7 +172,7 @@ fn parse_mode(text: &str) -> Result<Mode, String> {
     Mode::ALL
         .into_iter()
         .find(|mode| mode.as_str() == text)
-        .ok_or_else(|| format!("`{text}` is none of autonomous, assist, observe"))
+        .ok_or_else(|| format!("invalid mode `{text}`: expected autonomous, assist or observe"))
 }
 
 impl fmt::Display for Script {
@@ -201,8 +206,11 @@ impl FromStr for When {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let invalid =
-            || format!("`{text}` is no instant such as `1.250` or `e1/plan.verified+0.250`");
+        let invalid = || {
+            format!(
+                "invalid time `{text}`: expected a value such as `1.250` or `e1/plan.verified+0.250`"
+            )
+        };
         let ms = |text: &str| {
             let (s, ms) = text.split_once('.').filter(|(_, ms)| ms.len() == 3)?;
             Some(s.parse::<u64>().ok()? * 1000 + ms.parse::<u64>().ok()?)
@@ -318,7 +326,7 @@ impl fmt::Display for Action {
 impl FromStr for Script {
     type Err = InvalidScript;
 
-    /// Skips empty lines, and lines that begin with `#`.
+    /// Skips empty lines and lines that start with `#`.
     fn from_str(text: &str) -> Result<Self, InvalidScript> {
         let mut lines = (1..)
             .zip(text.lines())
@@ -327,7 +335,7 @@ impl FromStr for Script {
         let at = |line: usize| move |why: String| InvalidScript { line, why };
         let (line, head) = lines
             .next()
-            .ok_or_else(|| at(1)("it begins with `world …`".to_owned()))?;
+            .ok_or_else(|| at(1)("a script must start with `world …`".to_owned()))?;
         let mut script = world(head).map_err(at(line))?;
         for (line, text) in lines {
             let timed = timed(text).map_err(at(line))?;
@@ -336,7 +344,9 @@ impl FromStr for Script {
                 .last()
                 .is_some_and(|last| last.when > timed.when)
             {
-                return Err(at(line)("it is earlier than the line before it".to_owned()));
+                return Err(at(line)(
+                    "the time is earlier than that of the previous line".to_owned(),
+                ));
             }
             script.actions.push(timed);
         }
@@ -344,7 +354,7 @@ impl FromStr for Script {
     }
 }
 
-/// The words of a line: a verb, its object, and the rest as named values.
+/// The words of a line: a verb, its object, and named values.
 struct Words<'a> {
     verb: &'a str,
     about: Option<&'a str>,
@@ -354,7 +364,7 @@ struct Words<'a> {
 impl<'a> Words<'a> {
     fn of(text: &'a str) -> Result<Self, String> {
         let mut words = text.split_whitespace();
-        let verb = words.next().ok_or("there is no verb")?;
+        let verb = words.next().ok_or("missing action")?;
         let mut about = None;
         let mut named = BTreeMap::new();
         for word in words {
@@ -363,14 +373,16 @@ impl<'a> Words<'a> {
                     named.insert(name, value);
                 }
                 None if about.is_none() => about = Some(word),
-                None => return Err(format!("`{word}` has no name before it")),
+                None => return Err(format!("unexpected word `{word}`: expected `name=value`")),
             }
         }
         Ok(Self { verb, about, named })
     }
 
     fn about<T: FromStr<Err = String>>(&self) -> Result<T, String> {
-        let about = self.about.ok_or_else(|| format!("`{}` what?", self.verb))?;
+        let about = self
+            .about
+            .ok_or_else(|| format!("`{}` requires an argument", self.verb))?;
         about.parse()
     }
 
@@ -387,7 +399,7 @@ impl<'a> Words<'a> {
     fn number<T: FromStr>(&mut self, name: &str) -> Result<T, String> {
         let text = self.text(name)?;
         text.parse()
-            .map_err(|_| format!("`{name}={text}` is no number that fits"))
+            .map_err(|_| format!("`{name}={text}` is not a number, or is out of range"))
     }
 
     fn mode(&mut self) -> Result<Option<Mode>, String> {
@@ -402,7 +414,7 @@ impl<'a> Words<'a> {
 fn world(text: &str) -> Result<Script, String> {
     let mut words = Words::of(text)?;
     if words.verb != "world" {
-        return Err("it begins with `world …`".to_owned());
+        return Err("a script must start with `world …`".to_owned());
     }
     Ok(Script {
         seed: words.number("seed")?,
@@ -417,20 +429,17 @@ fn world(text: &str) -> Result<Script, String> {
 fn timed(text: &str) -> Result<Timed, String> {
     let (at, rest) = text
         .split_once(' ')
-        .ok_or("an instant, then what is done")?;
+        .ok_or("expected a time followed by an action")?;
     let when = at.parse()?;
     let mut words = Words::of(rest)?;
     let action = action(&mut words)?;
     match words.named.keys().next() {
-        Some(name) => Err(format!("`{}` has no `{name}=`", words.verb)),
+        Some(name) => Err(format!("`{}` does not accept `{name}=`", words.verb)),
         None => Ok(Timed { when, action }),
     }
 }
 
-#[expect(
-    clippy::too_many_lines,
-    reason = "one arm for each verb, and no way to shorten the list"
-)]
+#[expect(clippy::too_many_lines, reason = "one match arm per verb")]
 fn action(words: &mut Words<'_>) -> Result<Action, String> {
     Ok(match words.verb {
         "submit" => Action::Submit(Submit {
@@ -572,6 +581,6 @@ fn action(words: &mut Words<'_>) -> Result<Action, String> {
         "jump" => Action::Jump {
             ms: words.number("for")?,
         },
-        verb => return Err(format!("`{verb}` is nothing that can be done")),
+        verb => return Err(format!("unknown action `{verb}`")),
     })
 }

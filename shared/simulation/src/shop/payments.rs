@@ -1,4 +1,4 @@
-//! The plans and policies with which features are combined: payments, a budget, compensation and a condition.
+//! The plans and policies that combine features: payments, a budget, compensation and a condition.
 
 use contracts::limit::{Limit, Window};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::DEPUTIES;
 use crate::script::Bundle;
 
-/// The most that may be paid in a day, in minor units.
+/// The daily payment budget, in minor units.
 pub const BUDGET_MINOR: i64 = 70_000;
 /// The step that fails until its third attempt.
 pub const SHIP: &str = "ship";
@@ -27,7 +27,8 @@ pub(super) fn limit() -> Limit {
     }
 }
 
-/// With deputies, every payment needs one of them, and refunds need any approver.
+/// Returns the payment policies. With deputies, every payment needs a deputy's approval, and refunds need any
+/// approver's.
 pub(super) fn policies(kind: Bundle) -> String {
     let budget = format!(
         r#"
