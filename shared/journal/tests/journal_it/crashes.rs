@@ -1,4 +1,4 @@
-//! Guarantees that must hold when the broker dies under load.
+//! Guarantees that must hold when the broker crashes under load.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,7 +30,7 @@ use crate::{
     world::{World, now, soon},
 };
 
-/// The number of events of all writers together.
+/// The total number of events across all writers.
 const EVENTS: usize = 960;
 
 /// Concurrent writers, each with its own aggregate.
@@ -72,8 +72,8 @@ impl Load {
     }
 }
 
-/// Appends like a service: it retries when the outcome is unknown. A split election takes longer than a
-/// single append waits.
+/// Appends as a service does, retrying while the outcome is unknown. A leader election with a split vote outlasts
+/// the deadline of a single append.
 async fn append(journal: &dyn Journal, envelope: &Envelope) -> Position {
     loop {
         match journal.append(envelope).await {
@@ -125,7 +125,7 @@ async fn follow(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
     seen
 }
 
-/// Consumes until each of `count` events was delivered at least once.
+/// Consumes until each of `count` events has been delivered at least once.
 async fn take(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
     let spec = ConsumerSpec::events(Service::Executor, Purpose::Drive, KINDS)
         .ack_wait(Duration::from_secs(2));
@@ -136,7 +136,7 @@ async fn take(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
         if let Message::Event { position, .. } = &*delivery.message {
             seen.insert(*position);
         }
-        // If the acknowledgement fails because the server was just killed, the message is delivered again.
+        // If the acknowledgement fails because the server was just killed, the message is redelivered.
         let _ = delivery.handle.ack().await;
     }
     // Returning undelivered messages can time out for the same reason.
@@ -145,12 +145,12 @@ async fn take(journal: Arc<dyn Journal>, count: usize) -> BTreeSet<Position> {
 }
 
 #[tokio::test]
-async fn a_server_killed_in_mid_append_loses_nothing_and_doubles_nothing() {
+async fn killing_the_server_during_appends_loses_and_duplicates_nothing() {
     killed_under_load(World::one_server(4).await, 8).await;
 }
 
 #[tokio::test]
-async fn a_server_killed_in_mid_group_loses_nothing_and_doubles_nothing() {
+async fn killing_the_server_during_group_commits_loses_and_duplicates_nothing() {
     let world = killed_under_load(World::one_server_that_fsyncs(1).await, 48).await;
     let sizes = batches(&world).await;
     assert!(sizes.iter().sum::<usize>() >= EVENTS / 4, "{sizes:?}");
@@ -163,7 +163,7 @@ async fn killed_under_load(mut world: World, writers: usize) -> World {
     let taking = tokio::spawn(take(world.journal().await, EVENTS));
     let mut load = Load::start(&journal, writers);
     let World::One { server, .. } = &mut world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     for _ in 0..3 {
         load.acknowledged(EVENTS / 5).await;
@@ -179,12 +179,12 @@ async fn killed_under_load(mut world: World, writers: usize) -> World {
 }
 
 #[tokio::test]
-async fn the_leader_killed_on_three_servers_loses_nothing_and_doubles_nothing() {
+async fn killing_the_leader_during_appends_loses_and_duplicates_nothing() {
     leader_killed_under_load(World::three_servers(1).await, 8).await;
 }
 
 #[tokio::test]
-async fn the_leader_killed_in_mid_group_loses_nothing_and_doubles_nothing() {
+async fn killing_the_leader_during_group_commits_loses_and_duplicates_nothing() {
     let world = leader_killed_under_load(World::three_servers_that_fsync(1).await, 48).await;
     let sizes = batches(&world).await;
     assert!(sizes.iter().sum::<usize>() >= EVENTS / 4, "{sizes:?}");
@@ -204,7 +204,7 @@ async fn leader_killed_under_load(mut world: World, writers: usize) -> World {
     let leader = info["cluster"]["leader"].as_str().unwrap().to_owned();
     load.acknowledged(EVENTS / 4).await;
     let World::Three { cluster, .. } = &mut world else {
-        panic!("three servers were asked for");
+        panic!("this test requires three servers");
     };
     cluster.server(&leader).kill9().await;
     let written = load.finish().await;
@@ -215,15 +215,15 @@ async fn leader_killed_under_load(mut world: World, writers: usize) -> World {
     world
 }
 
-/// The answer to the first attempt is late, and the second attempt finds the event that the first one stored.
+/// The response to the first attempt is late, and the second attempt finds the event that the first one stored.
 #[tokio::test]
-async fn an_append_whose_answer_was_lost_is_found_to_be_its_own() {
+async fn an_append_whose_response_was_lost_recognizes_its_own_event() {
     let world = World::one_server(1).await;
     let journal = world.journal().await;
     let aggregate = execution();
     let envelope = history(&aggregate, 1).remove(0);
     let World::One { server, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     server.pause();
     let appending = tokio::spawn({
@@ -239,12 +239,13 @@ async fn an_append_whose_answer_was_lost_is_found_to_be_its_own() {
     assert_eq!(journal.last_sequence(position.stream).await.unwrap(), 1);
 }
 
-/// The client buffers messages without a connection, and would send them long after the append was given up.
+/// The client buffers messages while it is disconnected, and would otherwise send them long after the append has
+/// timed out.
 #[tokio::test]
-async fn an_append_that_was_given_up_without_a_broker_is_not_stored_later() {
+async fn an_append_that_timed_out_while_disconnected_is_not_stored_later() {
     let mut world = World::one_server(1).await;
     let World::One { server, .. } = &mut world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let options = ConnectOptions {
         append_deadline: Duration::from_secs(1),
@@ -253,7 +254,7 @@ async fn an_append_that_was_given_up_without_a_broker_is_not_stored_later() {
     let journal = JetStreamJournal::connect(&options).await.unwrap();
     let epoch = journal.epoch();
     server.kill9().await;
-    // The client may still buffer what is sent before it sees the loss.
+    // Until the client notices the disconnect, it may still buffer outgoing messages.
     soon(async {
         while journal.is_connected() {
             tokio::task::yield_now().await;
@@ -274,18 +275,18 @@ async fn an_append_that_was_given_up_without_a_broker_is_not_stored_later() {
     );
 }
 
-/// Simulates a power cut, after which the broker has lost its last seconds.
+/// Simulates a power failure in which the broker loses its last few seconds of writes.
 #[tokio::test]
-async fn nothing_is_stored_behind_a_tail_that_went_with_the_broker() {
+async fn no_event_is_stored_after_a_predecessor_that_the_broker_lost() {
     let mut world = World::one_server(1).await;
     let journal = world.journal().await;
     let events = history(&execution(), 3);
     journal.append(&events[0]).await.unwrap();
     let World::One { server, .. } = &mut world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     server.pause();
-    // The second event stands for one that was acknowledged and then lost.
+    // The second event represents one that was acknowledged and then lost.
     let appending = tokio::spawn({
         let (journal, third) = (Arc::clone(&journal), events[2].clone());
         async move { journal.append(&third).await }
@@ -307,7 +308,7 @@ async fn nothing_is_stored_behind_a_tail_that_went_with_the_broker() {
 }
 
 #[tokio::test]
-async fn timers_survive_the_server() {
+async fn timers_survive_a_server_crash() {
     let mut world = World::one_server(1).await;
     let journal = world.journal().await;
     let aggregate = execution();
@@ -319,7 +320,7 @@ async fn timers_survive_the_server() {
     let spec = ConsumerSpec::timers(Service::Executor);
     let mut deliveries = journal.consume(spec).await.unwrap();
     let World::One { server, .. } = &mut world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     server.kill9().await;
     let down = now().plus_ms(1_000).since_ms(now());
@@ -334,7 +335,7 @@ async fn timers_survive_the_server() {
 
 /// A takeover within two seconds depends on this.
 #[tokio::test]
-async fn consumption_goes_on_soon_after_a_restart() {
+async fn consumption_resumes_soon_after_a_restart() {
     let mut world = World::one_server(1).await;
     let journal = world.journal().await;
     let spec = ConsumerSpec::events(
@@ -344,7 +345,7 @@ async fn consumption_goes_on_soon_after_a_restart() {
     );
     let mut deliveries = journal.consume(spec).await.unwrap();
     let World::One { server, .. } = &mut world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     for _ in 0..3 {
         server.kill9().await;
@@ -358,7 +359,7 @@ async fn consumption_goes_on_soon_after_a_restart() {
                     panic!("not an event: {delivery:?}");
                 };
                 delivery.handle.ack().await.unwrap();
-                // An earlier event is delivered again if its acknowledgement was lost with the server.
+                // An earlier event is redelivered if its acknowledgement was lost in the crash.
                 if recorded.subject.aggregate == aggregate {
                     return;
                 }

@@ -1,4 +1,4 @@
-//! Faults of the log that a process reports through its readiness check.
+//! Log failures that a process reports through its readiness check.
 
 use std::time::Duration;
 
@@ -17,12 +17,12 @@ use crate::{
     world::{World, connect, count, make_streams, soon},
 };
 
-/// The pause between two checks. Known faults are reported at once, so a loop without a pause would take the
-/// machine from other tests.
+/// The interval between checks. Known failures are reported immediately, so a busy loop would starve other tests of
+/// CPU.
 const BETWEEN: Duration = Duration::from_millis(50);
 
-/// Checks until the condition holds. The broker needs time to notice some faults, and a check reports a broker
-/// that responds late as down, so no single check is conclusive.
+/// Polls until the condition holds. No single check is conclusive: the broker needs time to notice some failures,
+/// and a slow broker is reported as down.
 async fn until(journal: &dyn Journal, is_so: impl Fn(Option<Fault>) -> bool) {
     let asking = async {
         while !is_so(journal.fault().await) {
@@ -33,7 +33,7 @@ async fn until(journal: &dyn Journal, is_so: impl Fn(Option<Fault>) -> bool) {
 }
 
 #[tokio::test]
-async fn a_log_that_can_be_worked_with_has_no_fault() {
+async fn a_healthy_log_reports_no_failure() {
     for world in [World::one_server(4).await, World::three_servers(2).await] {
         let journal = world.journal().await;
         until(&*journal, |fault| fault.is_none()).await;
@@ -45,7 +45,7 @@ async fn a_log_that_can_be_worked_with_has_no_fault() {
 }
 
 #[tokio::test]
-async fn a_broker_that_is_gone_and_one_without_jetstream() {
+async fn an_unreachable_broker_and_disabled_jetstream_are_reported() {
     let mut server = NatsServer::start(ServerOptions::default()).await;
     make_streams(&server.url(), 1, 1).await;
     let journal = connect(&server.url(), count(1)).await;
@@ -61,11 +61,11 @@ async fn a_broker_that_is_gone_and_one_without_jetstream() {
 }
 
 #[tokio::test]
-async fn a_cluster_of_three_that_lost_two() {
+async fn a_cluster_that_lost_its_quorum_is_reported() {
     let world = World::three_servers(1).await;
     let journal = world.journal().await;
     let World::Three { mut cluster, .. } = world else {
-        panic!("three servers were asked for");
+        panic!("this test requires three servers");
     };
     until(&*journal, |fault| fault.is_none()).await;
     for server in &cluster.servers[1..] {
@@ -77,7 +77,7 @@ async fn a_cluster_of_three_that_lost_two() {
 }
 
 #[tokio::test]
-async fn a_store_that_is_full() {
+async fn a_full_store_is_reported() {
     let config = format!("jetstream {{ store_dir: \"{DATA_DIRECTORY}\", max_file_store: 80MB }}\n");
     let options = ServerOptions {
         config,
@@ -88,9 +88,9 @@ async fn a_store_that_is_full() {
     let journal = connect(&server.url(), count(1)).await;
     until(&*journal, |fault| fault.is_none()).await;
     let mut number = 0_u32;
-    // Storing an object is retried for a while when the disk is full, but the fault is reported at once.
+    // When the disk is full, storing an object is retried for a while, but the failure is reported immediately.
     while journal.fault().await != Some(Fault::Full(StreamId::Log(0))) {
-        assert!(number < 100, "the store does not fill up");
+        assert!(number < 100, "the store never filled up");
         number += 1;
         let mut bytes = vec![0; 8 * 1024 * 1024];
         bytes[..4].copy_from_slice(&number.to_be_bytes());
@@ -100,7 +100,7 @@ async fn a_store_that_is_full() {
 }
 
 #[tokio::test]
-async fn a_consumer_that_is_gone_and_cannot_be_made_again() {
+async fn a_deleted_consumer_that_cannot_be_recreated_is_reported() {
     const INBOX: &str = "CONTROL_PLANE_INBOX_acme";
     let server = NatsServer::start(ServerOptions::default()).await;
     let options = ConnectOptions::new(server.url(), "installer");
@@ -122,7 +122,7 @@ async fn a_consumer_that_is_gone_and_cannot_be_made_again() {
 }
 
 #[tokio::test]
-async fn a_stream_that_is_gone() {
+async fn a_deleted_stream_is_reported() {
     let world = World::one_server(2).await;
     let journal = world.journal().await;
     let jetstream = async_nats::jetstream::new(world.raw_client().await.unwrap());

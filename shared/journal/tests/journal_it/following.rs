@@ -1,4 +1,4 @@
-//! Reading from a position, following the log live, and request and reply.
+//! Reading from a position, tailing the log, and request-reply.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::{
     world::{World, nothing, soon},
 };
 
-/// The current end of the log.
+/// Returns the current end of the log.
 async fn end(journal: &dyn Journal) -> Positions {
     let mut end = Positions::beginning();
     for stream in journal.streams() {
@@ -149,9 +149,9 @@ pub async fn a_stream_that_is_longer_than_what_is_taken_at_once_comes_whole_and_
     nothing(world, tail.next()).await;
 }
 
-/// More data waits than the tail may hold, and no event is lost.
+/// More data is pending than the tail may buffer, and no event is lost.
 pub async fn a_tail_holds_so_many_bytes_and_the_rest_waits_in_the_log(world: &World) {
-    /// The most bytes that a tail holds, including the data around the payloads.
+    /// The maximum number of bytes that a tail buffers, including message overhead.
     const HELD_BYTES_MAX: usize = 33 * 1024 * 1024;
     let journal = world.journal().await;
     let from = end(&*journal).await;

@@ -1,4 +1,4 @@
-//! Concurrent appends that are committed together, on a broker that fsyncs every commit.
+//! Group commit: concurrent appends are committed together on a broker that fsyncs every commit.
 
 use std::{
     collections::BTreeMap,
@@ -32,11 +32,11 @@ use crate::{
     world::{World, soon},
 };
 
-/// Enough for a group, and few enough that a join polls all of them before the group is formed.
+/// Enough writers for a group, but few enough that a join polls all of them before the group is formed.
 const WRITERS: usize = 20;
 
-/// The sizes of all batches in a log with one stream, in order. Also checks that each batch is complete, in
-/// order, and has a unique name.
+/// Returns the sizes of all batches in a single-stream log, in order. Also checks that each batch is complete, is
+/// in order, and has a unique ID.
 pub async fn batches(world: &World) -> Vec<usize> {
     let client = world.raw_client().await.unwrap();
     let stream = async_nats::jetstream::new(client)
@@ -63,13 +63,13 @@ pub async fn batches(world: &World) -> Vec<usize> {
     sizes.into_iter().map(|(_, size)| size).collect()
 }
 
-/// The first events of `count` new executions.
+/// Returns the first events of `count` new executions.
 fn firsts(count: usize) -> Vec<Envelope> {
     let mut events = (0..count).map(|_| history(&execution(), 1));
     events.by_ref().flatten().collect()
 }
 
-/// Appends all events at once, and returns the answer to each.
+/// Appends all events concurrently and returns each result.
 async fn append_at_once(
     journal: &dyn Journal,
     events: &[Envelope],
@@ -86,7 +86,7 @@ async fn stored(journal: &dyn Journal, event: &Envelope, position: Position) {
     assert_eq!(found, [position]);
 }
 
-/// Yields often enough for all spawned tasks to reach the point where they wait for others.
+/// Yields often enough for all spawned tasks to reach the point where they wait.
 async fn gathered() {
     for _ in 0..100 {
         tokio::task::yield_now().await;
@@ -105,7 +105,7 @@ fn gathering(journal: &Arc<dyn Journal>, events: &[Envelope]) -> Vec<JoinHandle<
 type Answer = Result<Position, AppendError>;
 
 #[tokio::test]
-async fn what_comes_at_once_is_one_group_and_each_learns_its_own_place() {
+async fn concurrent_appends_form_one_group_and_each_gets_its_own_position() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     let events = firsts(WRITERS);
@@ -116,9 +116,9 @@ async fn what_comes_at_once_is_one_group_and_each_learns_its_own_place() {
     assert_eq!(batches(&world).await, [WRITERS]);
 }
 
-/// Any server of a cluster may lead the stream, so each batch names the API level that it needs.
+/// Any server in a cluster may lead the stream, so each batch specifies the API level that it requires.
 #[tokio::test]
-async fn in_a_cluster_too_what_comes_at_once_is_one_group() {
+async fn concurrent_appends_form_one_group_in_a_cluster() {
     let world = World::three_servers_that_fsync(1).await;
     // While a new cluster settles, a batch may fail, and its events are then stored one by one.
     for _ in 0..10 {
@@ -133,13 +133,13 @@ async fn in_a_cluster_too_what_comes_at_once_is_one_group() {
 }
 
 #[tokio::test]
-async fn a_group_holds_so_many_events_and_bytes_and_the_rest_is_in_the_next() {
+async fn a_group_is_limited_in_events_and_bytes_and_overflows_into_the_next() {
     let world = World::one_server_that_fsyncs(1).await;
     let World::One { server, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let journal = world.journal().await;
-    // Ten of these events are a little less than one mebibyte.
+    // Ten of these events total slightly less than 1 MiB.
     let text = "x".repeat(100_000);
     let large = |_| sealed(&execution(), None, EventName::Paused, &text).0;
     let large: Vec<_> = (0..WRITERS).map(large).collect();
@@ -165,7 +165,7 @@ async fn a_group_holds_so_many_events_and_bytes_and_the_rest_is_in_the_next() {
 }
 
 #[tokio::test]
-async fn processes_never_use_a_name_twice() {
+async fn processes_never_reuse_a_batch_id() {
     let world = World::one_server_that_fsyncs(1).await;
     let journals = [world.journal().await, world.journal().await];
     for _ in 0..3 {
@@ -180,15 +180,14 @@ async fn processes_never_use_a_name_twice() {
 }
 
 #[tokio::test]
-async fn of_a_group_that_is_refused_only_the_guilty_one_conflicts() {
+async fn only_the_conflicting_event_of_a_rejected_group_fails() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     let mut events = firsts(WRITERS);
     let aggregate = &events[7].subject.aggregate;
     let (foreign, _) = sealed(aggregate, None, EventName::Paused, "another's");
     let before = world.journal().await.append(&foreign).await.unwrap();
-    // The broker refuses the whole group because this event is already stored. The event itself still counts
-    // as stored.
+    // The broker rejects the whole group because this event is already stored. Its own append still succeeds.
     let own = journal.append(&events[3]).await.unwrap();
 
     let mut answers = append_at_once(&*journal, &events).await;
@@ -201,14 +200,14 @@ async fn of_a_group_that_is_refused_only_the_guilty_one_conflicts() {
     }
     assert!(batches(&world).await.is_empty());
 
-    // The refusal does not affect the next group.
+    // The rejection does not affect the next group.
     let answers = append_at_once(&*journal, &firsts(WRITERS)).await;
     assert!(answers.iter().all(Result::is_ok));
     assert_eq!(batches(&world).await, [WRITERS]);
 }
 
-/// Some versions of the broker compare the guard of an event with that of an earlier event in the same batch,
-/// if both happen to be at the same offset in their headers.
+/// Some broker versions compare an event's concurrency check with that of an earlier event in the same batch, if
+/// both happen to be at the same offset in their headers.
 #[tokio::test]
 async fn no_version_is_written_twice_in_a_group() {
     const ROUNDS: usize = 100;
@@ -232,7 +231,7 @@ async fn no_version_is_written_twice_in_a_group() {
     }
 }
 
-/// The same test for decisions whose events are sent as one pipeline.
+/// The same test for decisions whose events are pipelined.
 #[tokio::test]
 async fn no_version_is_written_twice_in_a_pipeline() {
     const ROUNDS: usize = 50;
@@ -242,7 +241,7 @@ async fn no_version_is_written_twice_in_a_pipeline() {
     for round in 0..ROUNDS {
         let decisions: Vec<_> = (0..AT_ONCE).map(|_| history(&execution(), 3)).collect();
         for events in &decisions {
-            // The event of another writer, with the same version and guard as the last one.
+            // Another writer's event, with the same version and concurrency check as the last one.
             let mut third = events[2].clone();
             third.payload = Bytes::from_static(b"another's");
             for event in [&events[0], &third] {
@@ -262,7 +261,7 @@ async fn no_version_is_written_twice_in_a_pipeline() {
 /// The events of a decision are stored in one commit. If another writer was faster, only the events before
 /// the conflict are stored.
 #[tokio::test]
-async fn the_events_of_one_decision_are_in_one_group() {
+async fn the_events_of_one_decision_are_committed_in_one_group() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     assert!(journal.gathers());
@@ -295,15 +294,15 @@ async fn the_events_of_one_decision_are_in_one_group() {
     assert!(answers.iter().all(|it| *it.as_ref().unwrap() == 3));
 }
 
-/// The broker sends a single answer for all events of the decision.
+/// The broker sends a single response for all events of the decision.
 #[tokio::test]
-async fn where_nothing_is_gathered_the_events_of_one_decision_are_sent_in_one_go() {
+async fn without_group_commit_the_events_of_one_decision_are_pipelined() {
     let world = World::one_server(1).await;
     let journal = world.journal().await;
     assert!(journal.gathers());
     let client = world.raw_client().await.unwrap();
     let mut answers = client.subscribe("*.*.*.*.fail.*.2.$FI").await.unwrap();
-    // The answer to this request proves that the broker has the subscription.
+    // The response to this request proves that the broker has registered the subscription.
     client.request("$JS.API.INFO", "".into()).await.unwrap();
     let events = history(&execution(), 3);
     assert_eq!(journal.append_all(&events, None).await.unwrap(), 3);
@@ -314,7 +313,7 @@ async fn where_nothing_is_gathered_the_events_of_one_decision_are_sent_in_one_go
 
 /// The broker allows 50 open batches per stream.
 #[tokio::test]
-async fn where_the_broker_has_no_room_for_a_group_each_goes_alone() {
+async fn events_are_appended_individually_if_the_broker_has_too_many_open_batches() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     let client = world.raw_client().await.unwrap();
@@ -335,7 +334,7 @@ async fn where_the_broker_has_no_room_for_a_group_each_goes_alone() {
 }
 
 #[tokio::test]
-async fn who_does_nothing_with_its_turn_does_not_hold_up_the_others() {
+async fn an_append_that_is_not_polled_does_not_block_the_others() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     let events = firsts(2);
@@ -347,7 +346,7 @@ async fn who_does_nothing_with_its_turn_does_not_hold_up_the_others() {
 }
 
 #[tokio::test]
-async fn two_events_of_one_aggregate_are_in_no_group_together() {
+async fn two_events_of_one_aggregate_never_share_a_group() {
     let world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     // Two writers of the same version, two consecutive events, and one event sent twice.
@@ -367,16 +366,16 @@ async fn two_events_of_one_aggregate_are_in_no_group_together() {
     assert_eq!(
         answers[4].as_ref().unwrap(),
         answers[5].as_ref().unwrap(),
-        "an event is stored once"
+        "a duplicate event must be stored only once"
     );
     let found = journal.load(&long, Read::Confirmed).await.unwrap();
     assert_eq!(found.len(), 2);
-    // The batch holds the first event of each pair, and all others.
+    // The batch contains the first event of each pair, and all the unpaired events.
     assert_eq!(batches(&world).await, [WRITERS - 3]);
 }
 
 #[tokio::test]
-async fn a_group_that_is_acknowledged_survives_kill_9() {
+async fn an_acknowledged_group_survives_kill_9() {
     let mut world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     let mut written = Vec::new();
@@ -384,12 +383,12 @@ async fn a_group_that_is_acknowledged_survives_kill_9() {
         let events = firsts(WRITERS);
         let answers = append_at_once(&*journal, &events).await;
         let World::One { server, .. } = &mut world else {
-            panic!("one server was asked for");
+            panic!("this test requires a single server");
         };
         let epoch = journal.epoch();
         server.kill9().await;
         server.restart().await;
-        // Events appended without a connection would be sent separately.
+        // Events appended while disconnected would be sent individually.
         soon(journal.reconnected(epoch)).await;
         written.extend(events.into_iter().zip(answers));
     }
@@ -399,7 +398,7 @@ async fn a_group_that_is_acknowledged_survives_kill_9() {
     assert_eq!(batches(&world).await, [WRITERS; 3]);
 }
 
-/// Pauses the broker for longer than an attempt takes. It then processes everything that it was sent.
+/// Pauses the broker for longer than an attempt's timeout. The broker then processes everything that it was sent.
 async fn while_nothing_is_answered<T>(
     server: &NatsServer,
     appending: impl Future<Output = T>,
@@ -412,12 +411,12 @@ async fn while_nothing_is_answered<T>(
     soon(async { tokio::join!(appending, resumed).0 }).await
 }
 
-/// The group is given up before its answer arrives. Each event then finds itself already stored.
+/// The group times out before its response arrives. Each append then finds its event already stored.
 #[tokio::test]
-async fn a_group_whose_answer_was_lost_is_found_to_be_stored() {
+async fn a_group_whose_response_was_lost_is_recognized_as_stored() {
     let world = World::one_server_that_fsyncs(1).await;
     let World::One { server, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let journal = world.journal().await;
     let events = firsts(WRITERS);
@@ -428,13 +427,13 @@ async fn a_group_whose_answer_was_lost_is_found_to_be_stored() {
     assert_eq!(batches(&world).await, [WRITERS]);
 }
 
-/// The deadline for starting the second event has passed, but it is already stored. A caller that took it for
-/// another writer's event would start it again.
+/// The deadline for sending the second event has passed, but the event is already stored. A caller that mistook it
+/// for another writer's event would start it again.
 #[tokio::test]
-async fn what_was_sent_in_one_go_is_found_to_be_stored_though_it_is_late() {
+async fn pipelined_events_are_recognized_as_stored_after_the_deadline() {
     let world = World::one_server(1).await;
     let World::One { server, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let journal = world.journal().await;
     let (events, until) = (
@@ -446,14 +445,14 @@ async fn what_was_sent_in_one_go_is_found_to_be_stored_though_it_is_late() {
     assert_eq!(stored.unwrap(), 2);
 }
 
-/// The broker is killed while it holds a group, so the outcome is unknown. Then it restarts.
+/// The broker is killed with a group in flight, so the outcome is unknown. Then it restarts.
 #[tokio::test]
-async fn a_group_that_the_broker_takes_down_with_it_is_stored_when_it_is_back() {
+async fn a_group_lost_in_a_broker_crash_is_stored_after_the_restart() {
     let mut world = World::one_server_that_fsyncs(1).await;
     let journal = world.journal().await;
     let events = firsts(WRITERS);
     let World::One { server, .. } = &mut world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     server.pause();
     let appending = tokio::spawn({
@@ -472,11 +471,11 @@ async fn a_group_that_the_broker_takes_down_with_it_is_stored_when_it_is_back() 
 }
 
 #[tokio::test]
-async fn who_comes_alone_goes_alone_and_at_once() {
+async fn a_lone_append_is_sent_immediately_without_a_group() {
     const APPENDS: usize = 200;
     let world = World::one_server_that_fsyncs(1).await;
     let World::One { server, count, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let plain = crate::world::connect(&server.url(), *count).await;
     let gathering = world.journal().await;
@@ -489,20 +488,20 @@ async fn who_comes_alone_goes_alone_and_at_once() {
         took.push(began.elapsed());
     }
     assert!(batches(&world).await.is_empty());
-    // The limit detects a wait of 20 ms per append, but tolerates a busy machine.
+    // The limit detects a delay of 20 ms per append but tolerates a busy machine.
     assert!(
         took[1] < took[0] * 3 + Duration::from_secs(2),
-        "plain {:?}, gathering {:?}",
+        "without group commit {:?}, with group commit {:?}",
         took[0],
         took[1]
     );
 }
 
 #[tokio::test]
-async fn what_gathers_while_a_service_stops_is_stored_and_answered() {
+async fn appends_queued_during_shutdown_are_stored_and_acknowledged() {
     let world = World::one_server_that_fsyncs(1).await;
     let World::One { server, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let (journal, reader) = (world.journal().await, world.journal().await);
     server.pause();
@@ -525,15 +524,15 @@ async fn what_gathers_while_a_service_stops_is_stored_and_answered() {
         stored(&*reader, event, answer.unwrap().unwrap()).await;
     }
     assert_eq!(batches(&world).await, [WRITERS]);
-    // Appends after the end are answered too, with an error.
+    // An append after the journal is closed returns an error.
     soon(journal.append(&firsts(1)[0])).await.unwrap_err();
 }
 
 #[tokio::test]
-async fn what_gathers_while_a_service_stops_is_answered_without_the_broker_too() {
+async fn appends_queued_during_shutdown_fail_if_the_broker_is_unresponsive() {
     let world = World::one_server_that_fsyncs(1).await;
     let World::One { server, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let journal = world.journal().await;
     server.pause();
@@ -549,10 +548,10 @@ async fn what_gathers_while_a_service_stops_is_answered_without_the_broker_too()
 }
 
 #[tokio::test]
-async fn who_counts_is_told_of_each_group_and_of_nothing_else() {
+async fn the_metrics_callback_is_called_only_for_groups() {
     let world = World::one_server_that_fsyncs(1).await;
     let World::One { server, count, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let options = ConnectOptions::new(server.url(), "counted")
         .streams(*count)

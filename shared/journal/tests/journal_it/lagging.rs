@@ -9,7 +9,7 @@ use crate::{
     world::{World, connect, soon},
 };
 
-/// Appends an event and reads it back at once. Returns true if the replica lacked it meanwhile.
+/// Appends an event and immediately reads it back. Returns true if the replica did not have it yet.
 async fn read_back(journal: &dyn Journal) -> bool {
     let aggregate = execution();
     let envelope = history(&aggregate, 1).remove(0);
@@ -27,25 +27,25 @@ async fn read_back(journal: &dyn Journal) -> bool {
 }
 
 #[tokio::test]
-async fn a_stored_event_is_read_before_the_replica_has_it_in_memory() {
+async fn a_stored_event_is_readable_before_replication_in_memory() {
     let World::Memory(memory) = World::memory(1) else {
-        panic!("not in memory");
+        panic!("this test requires the in-memory log");
     };
     memory.lag(5);
     assert!(read_back(&memory).await);
 }
 
 #[tokio::test]
-async fn a_stored_event_is_read_before_the_replica_has_it_on_three_servers() {
+async fn a_stored_event_is_readable_before_replication_on_three_servers() {
     let world = World::three_servers_that_lag(1, Duration::from_millis(50)).await;
     let World::Three { cluster, count, .. } = &world else {
-        panic!("not three servers");
+        panic!("this test requires three servers");
     };
     let mut journals = Vec::new();
     for server in &cluster.servers {
         journals.push(connect(&server.url(), *count).await);
     }
-    // The leader never lags, and followers begin to answer reads only after a while.
+    // The leader never lags, and followers start serving reads only after a while.
     let mut lagged = 0;
     soon(async {
         while lagged < 5 {

@@ -1,4 +1,4 @@
-//! The last events of an aggregate.
+//! Reading the latest events of an aggregate.
 
 use crate::{
     samples::{append_each, execution, history},

@@ -1,4 +1,4 @@
-//! Connections over links that are slow, fall silent or break.
+//! Connections over network links that are slow, unresponsive or broken.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,8 +21,8 @@ use crate::{
     world::World,
 };
 
-/// The time in which a silent peer must be dropped and another address used. The settings add up to 9 to 14
-/// s, and a busy machine takes longer.
+/// The time within which an unresponsive peer must be dropped and another address used. The configured timeouts add
+/// up to between 9 and 14 s, and a busy machine takes longer.
 const LEFT_WITHIN: Duration = Duration::from_secs(18);
 
 async fn service(url: String) -> JetStreamJournal {
@@ -41,9 +41,9 @@ fn question(subject: &str, timeout: Duration) -> Request {
 }
 
 #[tokio::test]
-async fn a_broker_that_falls_silent_is_left_for_another_address() {
+async fn the_client_fails_over_from_an_unresponsive_broker() {
     let World::One { server, .. } = World::one_server(1).await else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let wires = [
         Relay::to(&server.url()).await,
@@ -54,13 +54,16 @@ async fn a_broker_that_falls_silent_is_left_for_another_address() {
     let epoch = journal.epoch();
     wires.iter().find(|wire| wire.is_used()).unwrap().silence();
     let reconnected = timeout(LEFT_WITHIN, journal.reconnected(epoch)).await;
-    assert!(reconnected.is_ok(), "still at the silent one");
+    assert!(
+        reconnected.is_ok(),
+        "still connected to the unresponsive address"
+    );
     journal.last_sequence(StreamId::Catalogue).await.unwrap();
 }
 
 /// The worker's host disappears without closing its connection. The broker must stop sending calls to it.
 #[tokio::test]
-async fn a_worker_that_falls_silent_is_left_by_the_broker() {
+async fn the_broker_disconnects_an_unresponsive_worker() {
     let server = broker().await;
     let wire = Relay::to(&server.url()).await;
     let inbox = inbox_prefix("worker");
@@ -79,11 +82,14 @@ async fn a_worker_that_falls_silent_is_left_by_the_broker() {
         ) {}
     };
     let left = timeout(LEFT_WITHIN, left).await;
-    assert!(left.is_ok(), "calls still go to it");
+    assert!(
+        left.is_ok(),
+        "calls are still routed to the unresponsive worker"
+    );
 }
 
 #[tokio::test]
-async fn who_asks_hears_that_a_worker_connected_anew() {
+async fn the_caller_is_notified_when_a_worker_reconnects() {
     let server = broker().await;
     let wire = Relay::to(&server.url()).await;
     let inbox = inbox_prefix("worker");
@@ -96,11 +102,16 @@ async fn who_asks_hears_that_a_worker_connected_anew() {
 
     let lost = executor.answer_lost(&subject);
     let quiet = timeout(Duration::from_secs(5), lost).await;
-    assert!(quiet.is_err(), "no connection has changed");
+    assert!(
+        quiet.is_err(),
+        "a loss was reported although no connection changed"
+    );
     let lost = async {
         tokio::join!(executor.answer_lost(&subject), async { wire.cut() });
     };
-    timeout(LEFT_WITHIN, lost).await.expect("nothing was said");
+    timeout(LEFT_WITHIN, lost)
+        .await
+        .expect("the lost connection was not reported");
     // A lost connection of another skill's worker must not be reported.
     let other = skill_subject(&acme(), "another");
     let others = async {
@@ -109,12 +120,12 @@ async fn who_asks_hears_that_a_worker_connected_anew() {
     assert!(timeout(Duration::from_secs(5), others).await.is_err());
 }
 
-/// Requests are always on the way, each for some milliseconds, while endpoints start and stop.
+/// Requests are constantly in flight, for a few milliseconds each, while endpoints start and stop.
 #[tokio::test]
 async fn an_endpoint_that_stops_loses_no_request() {
     const ROUNDS: usize = 30;
     let World::One { server, .. } = World::one_server(1).await else {
-        panic!("one server was asked for");
+        panic!("this test requires a single server");
     };
     let wire = Relay::to(&server.url()).await;
     wire.delay(Duration::from_millis(2));
@@ -150,5 +161,5 @@ async fn an_endpoint_that_stops_loses_no_request() {
             }
         }
     }
-    assert!(answered > ROUNDS, "nothing was on the way: {answered}");
+    assert!(answered > ROUNDS, "no requests were in flight: {answered}");
 }

@@ -1,5 +1,4 @@
-//! The generated broker configuration. Each user can do everything that belongs to its role, and nothing
-//! else.
+//! The generated broker configuration. Each user can do everything that its role requires, and nothing else.
 
 use std::time::Duration;
 
@@ -58,7 +57,7 @@ pub async fn broker() -> NatsServer {
     server
 }
 
-/// A broker with its users, but without streams.
+/// Starts a broker that has users but no streams.
 pub async fn empty_broker() -> NatsServer {
     empty_broker_with([]).await
 }
@@ -133,7 +132,7 @@ pub async fn connect(server: &NatsServer, user: &str) -> JetStreamJournal {
         .unwrap()
 }
 
-/// A client of this user that can send requests which the journal would never send.
+/// Connects as this user with a raw client, which can send requests that the journal never would.
 pub async fn guest(server: &NatsServer, user: &str) -> Guest {
     let password = format!("{user}-password");
     Guest::connect(&server.url(), user, &password, &inbox_prefix(user)).await
@@ -165,7 +164,7 @@ async fn a_service_writes_its_own_events_and_no_others() {
 }
 
 #[tokio::test]
-async fn a_service_can_do_nothing_that_is_anothers() {
+async fn a_service_cannot_use_the_subjects_of_other_roles() {
     let server = broker().await;
     for service in Service::ALL {
         let mut intruder = guest(&server, service.as_str()).await;
@@ -238,7 +237,7 @@ async fn a_service_can_do_nothing_that_is_anothers() {
 }
 
 #[tokio::test]
-async fn a_service_can_do_all_that_is_its_own() {
+async fn a_service_can_do_everything_that_its_role_requires() {
     let server = broker().await;
     for service in Service::ALL {
         let journal = connect(&server, service.as_str()).await;
@@ -247,7 +246,7 @@ async fn a_service_can_do_all_that_is_its_own() {
             .into_iter()
             .find(|kind| kind.writers().contains(&service));
         if service == Service::Intake {
-            // Only intake asks for the amount of waiting work.
+            // Only intake queries the size of the backlog.
             journal.waiting().await.unwrap();
         }
         if let Some(kind) = own {
@@ -262,7 +261,7 @@ async fn a_service_can_do_all_that_is_its_own() {
             .find(|kind| !kind.writers().contains(&service))
             .unwrap();
         let (envelope, _) = sealed(&execution(), None, foreign, "");
-        // The refusal must come at once, not after the time limit of an append.
+        // The rejection must be immediate, not delayed until the append times out.
         let refused = tokio::time::timeout(Duration::from_secs(1), journal.append(&envelope)).await;
         assert!(matches!(refused.unwrap(), Err(AppendError::Refused { .. })));
 
@@ -310,7 +309,7 @@ async fn a_service_can_do_all_that_is_its_own() {
 }
 
 #[tokio::test]
-async fn a_reader_reads_and_writes_nothing() {
+async fn a_reader_can_read_but_not_write() {
     let server = broker().await;
     let intake = connect(&server, "intake").await;
     let aggregate = execution();
@@ -337,7 +336,7 @@ async fn a_reader_reads_and_writes_nothing() {
 /// Services can write and read with their generated permissions, and the archiver can archive and
 /// purge.
 #[tokio::test]
-async fn an_archiver_archives_and_writes_no_event() {
+async fn an_archiver_can_archive_but_not_write_events() {
     let server = broker().await;
     let intake = connect(&server, "intake").await;
     let aggregate = execution();
@@ -407,7 +406,7 @@ async fn an_archiver_archives_and_writes_no_event() {
 }
 
 #[tokio::test]
-async fn a_worker_answers_and_nothing_else() {
+async fn a_worker_can_only_respond_to_its_calls() {
     let server = broker().await;
     let own = skill_subject(&acme(), SKILL);
     let mut worker = guest(&server, "worker").await;
@@ -463,7 +462,7 @@ async fn a_worker_answers_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn an_events_reader_hears_its_workspace_and_says_nothing() {
+async fn an_events_reader_receives_its_workspace_events_and_cannot_publish() {
     let server = broker().await;
     let on = InstallOptions {
         republish: Some(true),
@@ -539,7 +538,7 @@ async fn an_events_reader_hears_its_workspace_and_says_nothing() {
 }
 
 #[tokio::test]
-async fn who_writes_beside_the_executor_asks_it_for_a_turn() {
+async fn other_writers_can_request_a_turn_from_the_executor() {
     let server = broker().await;
     let executor = connect(&server, "executor").await;
     let mut turns = executor.turns().await.unwrap();
@@ -557,7 +556,7 @@ async fn who_writes_beside_the_executor_asks_it_for_a_turn() {
 
 /// The request goes to the broker's system account, and only the archiver may send it.
 #[tokio::test]
-async fn the_archiver_asks_each_server_how_much_it_stores() {
+async fn the_archiver_queries_the_storage_usage_of_each_server() {
     let server = broker().await;
     let options = options_of(&server, "archiver");
     let archiver = Archiver::connect(&options, live(1)).await.unwrap();

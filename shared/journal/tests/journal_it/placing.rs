@@ -7,7 +7,7 @@ use contracts::{
 use journal::layout::StreamCount;
 
 #[test]
-fn a_subject_is_in_the_stream_of_its_aggregate_whatever_happened() {
+fn a_subject_maps_to_the_stream_of_its_aggregate_for_any_event_type() {
     let workspace = contracts::ids::WorkspaceId::global();
     for count in [1, 4, SHARDS] {
         let count = StreamCount::try_new(count).unwrap();
