@@ -1,4 +1,4 @@
-//! Request bodies: JSON within its limits, and its canonical forms.
+//! Fuzz target for request bodies: JSON limits and canonical forms.
 
 use contracts::canonical;
 use edge::http::body::{self, DEPTH_MAX, VALUES_MAX};
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::Reached;
 
-pub const PROPERTIES: &[&str] = &["a body", "its canonical form", "what is signed of it"];
+pub const PROPERTIES: &[&str] = &["a body", "its canonical form", "its signed form"];
 
 pub fn holds(bytes: &[u8]) -> Reached {
     let Ok(members) = body::sent(bytes) else {
@@ -14,29 +14,29 @@ pub fn holds(bytes: &[u8]) -> Reached {
     };
     let value = Value::Object(members);
     let (depth, values) = measured(&value);
-    assert!(depth <= DEPTH_MAX, "{depth} deep");
+    assert!(depth <= DEPTH_MAX, "depth {depth}");
     assert!(values <= VALUES_MAX, "{values} values");
     let written = serde_json::to_vec(&value).unwrap();
     assert_eq!(
         body::sent(&written).map(Value::Object).unwrap(),
         value,
-        "written again it is another"
+        "the value changed in a round trip"
     );
     let mut reached = Reached::from(["a body"]);
     if let Ok(canonical) = canonical::to_bytes(&value) {
-        let again = body::sent(&canonical).expect("a canonical form is a body");
+        let again = body::sent(&canonical).expect("the canonical form is a valid body");
         assert_eq!(canonical::to_bytes(&again).as_ref(), Ok(&canonical));
         reached.insert("its canonical form");
     }
     if let Ok(signed) = skills::canonical::json_bytes(&value) {
         let again = body::sent(&signed).map(Value::Object).unwrap();
         assert_eq!(skills::canonical::json_bytes(&again).as_ref(), Ok(&signed));
-        reached.insert("what is signed of it");
+        reached.insert("its signed form");
     }
     reached
 }
 
-/// The depth of a value, and the number of values in it.
+/// Returns the depth of a value and the number of values in it.
 fn measured(value: &Value) -> (usize, usize) {
     let inner: Vec<_> = match value {
         Value::Object(members) => members.values().map(measured).collect(),

@@ -1,14 +1,14 @@
-//! Keys of publishers, and signatures made with them.
+//! Fuzz target for publisher keys and their signatures.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use skills::key::{private_key_from_pem, private_key_pem, public_key_from_text, public_key_text};
 
 use crate::Reached;
 
-pub const PROPERTIES: &[&str] = &["a private key", "a public key", "a good signature"];
+pub const PROPERTIES: &[&str] = &["a private key", "a public key", "a valid signature"];
 
-/// The input is the text of a key. After an empty line it may also have a signature, in base64 on
-/// one line, and the message that was signed.
+/// The input is a key as text. After an empty line, it can also contain a base64 signature on one line, followed by
+/// the signed message.
 pub fn holds(bytes: &[u8]) -> Reached {
     let end = bytes.windows(2).position(|pair| pair == b"\n\n");
     let (key, rest) = match end {
@@ -24,7 +24,10 @@ pub fn holds(bytes: &[u8]) -> Reached {
         assert_eq!(private_key_from_pem(&pem).unwrap(), private);
         let public = public_key_text(&private.verifying_key()).unwrap();
         assert!(public_key_from_text(&public).is_ok());
-        assert!(public_key_from_text(text).is_err(), "a secret is published");
+        assert!(
+            public_key_from_text(text).is_err(),
+            "a private key was accepted as a public key"
+        );
         reached.insert("a private key");
     }
     let Ok(key) = public_key_from_text(text) else {
@@ -43,7 +46,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
         assert!(key.verify(&other, &signature).is_err());
         let longer = [&signature[..], &[0]].concat();
         assert!(key.verify(message, &longer).is_err());
-        reached.insert("a good signature");
+        reached.insert("a valid signature");
     }
     reached
 }

@@ -1,4 +1,4 @@
-//! The key sets of identity providers (JWKS).
+//! Fuzz target for the key sets (JWKS) of identity providers.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use edge::identity::{
@@ -23,7 +23,10 @@ pub fn holds(bytes: &[u8]) -> Reached {
             let parts = [header.as_bytes(), b"{}", signature].map(encoded);
             let text = parts.join(".");
             let token = Token::parse(&text).unwrap();
-            assert!(keys.verify(&token).is_err(), "anybody's signature is good");
+            assert!(
+                keys.verify(&token).is_err(),
+                "a forged signature was accepted"
+            );
         }
     }
     assert!(keys.has(None));

@@ -1,30 +1,29 @@
-//! The properties of every parser that reads bytes from outside. For any input, the parser answers,
-//! what it accepts is valid, and a value that is written again reads as the same value.
+//! Fuzz targets for every parser that reads untrusted bytes. For any input, the parser must return, anything it
+//! accepts must be valid, and an accepted value must survive a round trip.
 //!
-//! Each parser has one plain function ([`TARGETS`]) and a folder of inputs (`corpus/<name>`). Three
-//! programs call the functions:
+//! Each parser has one plain function ([`TARGETS`]) and a directory of inputs (`corpus/<name>`). The functions are
+//! run in three ways:
 //!
-//! * `tests/corpus.rs` replays the folders, and a limited number of seeded mutations, in every test
-//!   run
-//! * the same test with `--ignored` goes on for minutes
-//! * `libfuzzer/`, a workspace of its own, lets `libFuzzer` search for new paths through the code
+//! * `tests/corpus.rs` replays the corpus and a limited number of seeded mutations in every test run
+//! * the same test with `--ignored` runs for several minutes
+//! * `libfuzzer/`, a separate workspace, uses `libFuzzer` to search for new code paths
 //!
-//! An input that broke something is added to its folder.
+//! Add any input that finds a bug to its target's directory.
 //!
-//! The modules:
+//! Modules:
 //!
-//! * [`json`], [`input`], [`cloud_event`], [`cursor`]: requests of callers
-//! * [`token`], [`key_set`], [`providers`], [`principals`]: the identity of callers
-//! * [`manifest`], [`key`], [`policy`], [`draft`]: documents that are judged
+//! * [`json`], [`input`], [`cloud_event`], [`cursor`]: API requests
+//! * [`token`], [`key_set`], [`providers`], [`principals`]: caller identity
+//! * [`manifest`], [`key`], [`policy`], [`draft`]: documents that are validated
 //! * [`name`], [`subject`], [`record`], [`timer`], [`reply`]: messages that pass through the broker
-//! * [`mutation`]: seeded changes of an input
+//! * [`mutation`]: seeded mutations of an input
 
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
     clippy::indexing_slicing,
-    reason = "what does not hold is told by panicking"
+    reason = "a violated property is reported by panicking"
 )]
 
 use std::collections::BTreeSet;
@@ -49,17 +48,16 @@ pub mod subject;
 pub mod timer;
 pub mod token;
 
-/// The properties of a target that an input has exercised. An input that the parser refuses
-/// exercises none.
+/// The properties of a target that an input exercised. An input that the parser rejects exercises none.
 pub type Reached = BTreeSet<&'static str>;
 
-/// A parser, and the properties that hold for it whatever the input.
+/// A parser and the properties that must hold for any input.
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// The name of the target and of its folder in `corpus`.
+    /// The name of the target and of its directory in `corpus`.
     pub name: &'static str,
     pub holds: fn(&[u8]) -> Reached,
-    /// The names of the properties. At least one input in the folder exercises each of them.
+    /// The names of the properties. Each one is exercised by at least one input in the corpus.
     pub properties: &'static [&'static str],
     /// The number of mutated inputs that the tests try. Slow targets have fewer, so that none takes
     /// more than about a second.

@@ -1,4 +1,4 @@
-//! Manifests of skills: the signed bytes, the signature, and every other check.
+//! Fuzz target for skill manifests: the signed bytes, the signature and all other checks.
 
 use contracts::{
     bundle::{Trust, TrustedKey, TrustedPublisher},
@@ -32,7 +32,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     assert_eq!(
         unsigned(written.as_object().unwrap()),
         unsigned(&members),
-        "what is signed is not what was read"
+        "the signed content differs from the input"
     );
     checked(&manifest, &Trust::default());
     let key = SigningKey::from_bytes(&[9; 32]);
@@ -44,7 +44,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     let report = checked(&signed, &trusting(&manifest, &key));
     assert!(
         report.is_none_or(|is_signed| is_signed),
-        "its own signature"
+        "a freshly signed manifest failed signature verification"
     );
     let mut altered = signed;
     altered.publisher.id.push('x');
@@ -53,8 +53,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     reached
 }
 
-/// Returns whether the signature is valid, or `None` if the manifest does not name a valid skill
-/// and version.
+/// Returns whether the signature is valid, or `None` if the manifest's skill key or version is invalid.
 fn checked(manifest: &SkillManifest, trust: &Trust) -> Option<bool> {
     let (skill_key, version) = (
         manifest.skill.key.parse().ok()?,
@@ -70,7 +69,7 @@ fn checked(manifest: &SkillManifest, trust: &Trust) -> Option<bool> {
     assert_eq!(report.verified, report.issues.is_empty());
     assert!(
         !report.verified || (report.signature_verified && report.publisher_trusted),
-        "accepted without a signature by someone who is trusted"
+        "accepted without a signature from a trusted publisher"
     );
     assert!(!report.publisher_trusted || !trust.publishers.is_empty());
     Some(report.signature_verified)

@@ -1,4 +1,4 @@
-//! An input of several parts: a first line, headers, an empty line, and a body.
+//! A multi-part input: a first line, headers, an empty line and a body.
 
 pub(crate) struct Message<'a> {
     pub first: &'a str,
@@ -21,7 +21,7 @@ impl<'a> Message<'a> {
         })
     }
 
-    /// Names and values, in their order.
+    /// Returns the header names and values, in order.
     pub fn headers(&self) -> Vec<(String, String)> {
         let pairs = self.lines.iter().map(|line| {
             let (name, value) = line.split_once(':').unwrap_or((line, ""));

@@ -1,6 +1,6 @@
-//! Seeded mutations of an input. They are the same in each run and on any machine.
+//! Seeded mutations of an input. They are identical in every run and on every machine.
 
-/// A generator of pseudo-random numbers (`SplitMix64`).
+/// A pseudo-random number generator (`SplitMix64`).
 #[derive(Debug, Clone)]
 pub struct Seed(u64);
 
@@ -17,7 +17,7 @@ impl Seed {
         mixed ^ (mixed >> 31)
     }
 
-    /// A number below `end`, or 0 if `end` is 0.
+    /// Returns a number below `end`, or 0 if `end` is 0.
     pub fn below(&mut self, end: usize) -> usize {
         let end = u64::try_from(end).unwrap_or(u64::MAX).max(1);
         usize::try_from(self.next() % end).unwrap_or(0)
@@ -72,10 +72,10 @@ const HOSTILE: [&[u8]; 44] = [
     "İ".as_bytes(),
 ];
 
-/// Longer inputs find nothing more, and take longer.
+/// The maximum size of a mutated input. Longer inputs are slower and find no additional bugs.
 const BYTES_MAX: usize = 64 * 1024;
 
-/// `input` with one to four changes, some of them taken from `other`.
+/// Returns `input` with one to four mutations, some of which copy bytes from `other`.
 pub fn mutated(input: &[u8], other: &[u8], seed: &mut Seed) -> Vec<u8> {
     let mut bytes = input.to_vec();
     for _ in 0..=seed.below(4) {

@@ -1,4 +1,4 @@
-//! Identifiers, versions and instants, each read from one text.
+//! Fuzz target for identifiers, versions and timestamps, each parsed from a single string.
 
 use std::{any::type_name, fmt::Debug, str::FromStr};
 
@@ -32,7 +32,7 @@ pub const PROPERTIES: &[&str] = &[
     "a pin",
     "a digest",
     "a position",
-    "an instant",
+    "a timestamp",
     "a grant",
     "a role",
     "an entry point",
@@ -60,12 +60,12 @@ pub fn holds(bytes: &[u8]) -> Reached {
     .flatten()
     .collect();
     if text.parse::<WorkspaceId>().is_ok() || text.parse::<StepId>().is_ok() {
-        assert!(is_token(text), "it breaks a subject: {text:?}");
+        assert!(is_token(text), "not a valid subject token: {text:?}");
     }
     if let Ok(instant) = text.parse::<Timestamp>() {
         assert_eq!(instant.to_string().parse(), Ok(instant));
         assert!(one_spelling::<Timestamp>(&instant.to_string()));
-        reached.insert("an instant");
+        reached.insert("a timestamp");
     }
     if let Ok(grant) = text.parse::<Grant>() {
         assert_eq!(grant.as_str(), text);
@@ -80,7 +80,8 @@ pub fn holds(bytes: &[u8]) -> Reached {
         reached.insert("an entry point");
     }
     if trace::is_well_formed(text) {
-        let context = trace::span::context(text, None).expect("a context");
+        let context =
+            trace::span::context(text, None).expect("a well-formed traceparent has a span context");
         assert!(context.is_valid());
         assert!(text.is_ascii() && text.len() == 55);
         reached.insert("a traceparent");
@@ -88,9 +89,8 @@ pub fn holds(bytes: &[u8]) -> Reached {
     reached
 }
 
-/// Checks that a value is written as it was read, both as text and as JSON, and that it fits its
-/// published schema. A text that is refused must be refused in JSON too. Returns whether the text
-/// was accepted.
+/// Checks that a value round-trips exactly, both as text and as JSON, and that it matches its published schema. A
+/// string that is rejected as text must also be rejected as JSON. Returns whether the string was accepted.
 fn one_spelling<T>(text: &str) -> bool
 where
     T: FromStr + ToString + Serialize + DeserializeOwned + JsonSchema + PartialEq + Debug,
@@ -107,13 +107,13 @@ where
     let faults = domain::schema::faults(&schema, &json).unwrap();
     assert!(
         faults.is_empty(),
-        "{text:?} is a {} and not by its schema: {faults:?}",
+        "{text:?} parses as {} but does not match its schema: {faults:?}",
         type_name::<T>()
     );
     true
 }
 
-/// Returns whether `text` can stand in a subject without being encoded.
+/// Returns whether `text` can appear in a subject without encoding.
 pub(crate) fn is_token(text: &str) -> bool {
     !text.is_empty()
         && text

@@ -1,4 +1,4 @@
-//! Bundles, and policies in Cedar's text.
+//! Fuzz target for policy bundles and Cedar policy text.
 
 use contracts::bundle::{Bundle, Trust};
 use edge::http::body;
@@ -9,22 +9,21 @@ use crate::Reached;
 
 pub const PROPERTIES: &[&str] = &["a bundle", "a schema", "policies"];
 
-/// The input is a bundle in JSON, the text of a Cedar schema after a first line `schema`, or the
-/// text of policies.
+/// The input is a JSON bundle, a Cedar schema preceded by the line `schema`, or Cedar policies.
 pub fn holds(bytes: &[u8]) -> Reached {
     let Some((kind, bundle)) = bundle(bytes) else {
         return Reached::new();
     };
     match Engine::load(&bundle) {
         Ok(_) => {
-            let hash = bundle.hash().expect("what is active has a hash");
+            let hash = bundle.hash().expect("a bundle that loads has a hash");
             let written = serde_json::to_value(&bundle).unwrap();
             let again: Bundle = serde_json::from_value(written).unwrap();
             assert_eq!(again.hash(), Ok(hash));
             Reached::from([kind])
         }
         Err(findings) => {
-            assert!(!findings.is_empty(), "refused without a reason");
+            assert!(!findings.is_empty(), "rejected without a finding");
             assert!(findings.is_sorted(), "{findings:?}");
             assert_eq!(Engine::load(&bundle).err(), Some(findings));
             Reached::new()
@@ -32,7 +31,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     }
 }
 
-/// The bundle that the input stands for, and the name of the input's form.
+/// Returns the name of the input's form and the bundle that the input represents.
 fn bundle(bytes: &[u8]) -> Option<(&'static str, Bundle)> {
     if let Ok(members) = body::sent(bytes) {
         let bundle = serde_json::from_value(Value::Object(members)).ok()?;

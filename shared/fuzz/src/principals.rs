@@ -1,4 +1,4 @@
-//! The file of principals.
+//! Fuzz target for the principals file.
 
 use std::collections::BTreeSet;
 
@@ -16,10 +16,14 @@ pub fn holds(bytes: &[u8]) -> Reached {
         return Reached::new();
     };
     let tokens: BTreeSet<_> = document.principals.iter().map(|it| it.token_hash).collect();
-    assert_eq!(tokens.len(), document.principals.len(), "a token of two");
+    assert_eq!(
+        tokens.len(),
+        document.principals.len(),
+        "two principals share a token"
+    );
     let written = serde_json::to_string(&document).unwrap();
     assert_eq!(
-        Document::parse(&written, "what was written").unwrap(),
+        Document::parse(&written, "the serialized document").unwrap(),
         document
     );
     Reached::from(["a file"])

@@ -1,4 +1,4 @@
-//! The file of identity providers.
+//! Fuzz target for the identity providers file.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     let document = match Document::parse(bytes) {
         Ok(document) => document,
         Err(findings) => {
-            assert!(!findings.is_empty(), "refused without a reason");
+            assert!(!findings.is_empty(), "rejected without a finding");
             return Reached::new();
         }
     };

@@ -1,4 +1,4 @@
-//! Events as they are stored: a subject, headers and a payload.
+//! Fuzz target for stored events: a subject, headers and a payload.
 
 use contracts::{
     envelope::{Attributes, Headers},
@@ -24,7 +24,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     let Ok(recorded) = raw.decode() else {
         return Reached::new();
     };
-    let envelope = raw.envelope().expect("what decodes has an envelope");
+    let envelope = raw.envelope().expect("a decoded event has an envelope");
     assert_eq!(envelope.hash(), recorded.hash);
     assert_eq!(envelope.subject, recorded.subject);
     let headers = recorded.attributes.to_headers();
@@ -34,9 +34,9 @@ pub fn holds(bytes: &[u8]) -> Reached {
     );
     assert_eq!(Headers::from_wire(headers.iter()).as_ref(), Ok(&headers));
     let event = &recorded.event;
-    let encoded = event.encode().expect("what was read can be written");
+    let encoded = event.encode().expect("a decoded event can be encoded");
     assert_eq!(&Event::decode(event.name(), &encoded).unwrap(), event);
-    let json = event.to_json().expect("an event can be shown");
+    let json = event.to_json().expect("an event can be converted to JSON");
     assert_eq!(&Event::from_json(event.name(), json).unwrap(), event);
     Reached::from(["an event"])
 }

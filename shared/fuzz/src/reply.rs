@@ -1,4 +1,4 @@
-//! Replies of workers.
+//! Fuzz target for worker replies.
 
 use worker::wire::Reply;
 

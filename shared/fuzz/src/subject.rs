@@ -1,4 +1,4 @@
-//! Subjects of the log, and arbitrary texts as tokens of a subject.
+//! Fuzz target for log subjects, and for encoding arbitrary strings as subject tokens.
 
 use contracts::subject::{AggregateId, InvalidSubject, Subject, decode_token, encode_token};
 
@@ -13,7 +13,11 @@ pub fn holds(bytes: &[u8]) -> Reached {
     let mut reached = Reached::new();
     match text.parse::<Subject>() {
         Ok(subject) => {
-            assert_eq!(subject.to_string(), text, "one event has one spelling");
+            assert_eq!(
+                subject.to_string(),
+                text,
+                "a subject must have exactly one representation"
+            );
             assert!(text.split('.').all(is_token), "a wildcard in {text:?}");
             assert!(text.starts_with(subject.aggregate.prefix()));
             assert_eq!(
@@ -34,7 +38,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
         reached.insert("an aggregate");
     }
     if let Some(decoded) = decode_token(text) {
-        assert!(is_token(text), "no token: {text:?}");
+        assert!(is_token(text), "not a valid subject token: {text:?}");
         assert_eq!(encode_token(&decoded), text);
         reached.insert("a token");
     }

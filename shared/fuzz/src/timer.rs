@@ -1,4 +1,4 @@
-//! Timers, in the form in which they are published.
+//! Fuzz target for timers in their published form.
 
 use journal::timer::Timer;
 
@@ -10,7 +10,7 @@ pub fn holds(bytes: &[u8]) -> Reached {
     let Ok(timer) = Timer::from_bytes(bytes) else {
         return Reached::new();
     };
-    let again = Timer::from_bytes(&timer.to_bytes()).expect("what was read can be written");
+    let again = Timer::from_bytes(&timer.to_bytes()).expect("a decoded timer can be encoded");
     assert_eq!(again, timer);
     assert_eq!(again.id(), timer.id());
     Reached::from(["a timer"])

@@ -1,4 +1,4 @@
-//! Bearer tokens, signed and not.
+//! Fuzz target for signed and unsigned bearer tokens.
 
 use std::sync::LazyLock;
 
@@ -13,10 +13,9 @@ use serde_json::json;
 
 use crate::Reached;
 
-pub const PROPERTIES: &[&str] = &["a bearer", "a token", "a good signature"];
+pub const PROPERTIES: &[&str] = &["a bearer", "a token", "a valid signature"];
 
-/// The public key for the signed tokens of the corpus. The secret key is no secret, because it
-/// protects nothing.
+/// The public key for the signed tokens in the corpus. The private key is not secret, because it protects nothing.
 static KEYS: LazyLock<Keys> = LazyLock::new(|| {
     let public = SigningKey::from_bytes(&[7; 32]).verifying_key();
     let x = URL_SAFE_NO_PAD.encode(public.as_bytes());
@@ -40,10 +39,10 @@ pub fn holds(bytes: &[u8]) -> Reached {
     };
     reached.insert("a token");
     assert!(text.len() <= TOKEN_BYTES_MAX);
-    assert!(is_alike(text), "a signed token is not taken for one");
+    assert!(is_alike(text), "a signed token was not recognized as one");
     assert_eq!(text.matches('.').count(), 2);
     assert!(token.claims.is_object());
-    // Each part can be encoded in only one way, so that a token has only one text.
+    // Each part has only one valid encoding, so that a token has exactly one representation.
     let parts = text.split('.').map(|part| {
         let bytes = URL_SAFE_NO_PAD.decode(part).unwrap();
         URL_SAFE_NO_PAD.encode(bytes)
@@ -58,8 +57,11 @@ pub fn holds(bytes: &[u8]) -> Reached {
         let parts: Vec<&str> = text.split('.').collect();
         let other = [parts[0], "eyJzdWIiOiJyb290In0", parts[2]].join(".");
         let other = Token::parse(&other).unwrap();
-        assert!(KEYS.verify(&other).is_err(), "signed, whatever it says");
-        reached.insert("a good signature");
+        assert!(
+            KEYS.verify(&other).is_err(),
+            "the signature is valid for different claims"
+        );
+        reached.insert("a valid signature");
     }
     reached
 }

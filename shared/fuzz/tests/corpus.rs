@@ -24,15 +24,14 @@ use fuzz::{
 /// An arbitrary value.
 const SEED: u64 = 11;
 
-/// The limit for all folders together. People read the inputs, and the repository keeps them for
-/// ever.
+/// The size limit for the whole corpus. People read the inputs, and the repository keeps them permanently.
 const CORPUS_BYTES_MAX: usize = 1_000_000;
 
 fn corpus() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus")
 }
 
-/// The inputs of a folder, by their names.
+/// Returns a target's inputs, sorted by name.
 fn inputs(target: &Target) -> Vec<(String, Vec<u8>)> {
     let folder = corpus().join(target.name);
     let files = fs::read_dir(&folder)
@@ -48,8 +47,8 @@ fn inputs(target: &Target) -> Vec<(String, Vec<u8>)> {
     inputs
 }
 
-/// The file that holds the input under test. An input that ends the process, or never returns, is
-/// found there. Each test has a file of its own, because the tests run at the same time.
+/// Returns the path of the file that holds the input under test. If an input crashes the process or hangs, you can
+/// find it there. Each test has its own file, because the tests run concurrently.
 fn last_input(test: &str, target: &Target) -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("fuzz-{test}-{}", target.name))
 }
@@ -60,8 +59,7 @@ fn holds(test: &str, target: &Target, what: &str, input: &[u8]) -> Reached {
     let held = catch_unwind(AssertUnwindSafe(|| (target.holds)(input)));
     held.unwrap_or_else(|panic| {
         eprintln!(
-            "`{}` does not hold for {what}; the input is in {}: copy it to {} to keep it, and run \
-             cargo test -p fuzz",
+            "target `{}` failed on {what}; the input is in {}: copy it to {} to keep it, and run cargo test -p fuzz",
             target.name,
             kept.display(),
             corpus().join(target.name).display()
@@ -70,7 +68,7 @@ fn holds(test: &str, target: &Target, what: &str, input: &[u8]) -> Reached {
     })
 }
 
-/// Runs all targets at the same time, because most are short and one is long.
+/// Runs all targets concurrently, because most are fast and one is slow.
 fn each(tried: impl Fn(&Target) + Sync) {
     thread::scope(|scope| {
         for target in &TARGETS {
@@ -95,34 +93,34 @@ fn mutations(test: &str, target: &Target, count: usize) {
     }
 }
 
-/// Each property needs at least one input that exercises it. Otherwise the property would also hold
-/// for a parser that refuses everything.
+/// Each property needs at least one input that exercises it. Otherwise the property would also hold for a parser
+/// that rejects everything.
 #[test]
-fn every_committed_input_is_answered_as_it_must_be_and_some_come_to_each_property() {
+fn the_corpus_satisfies_and_exercises_every_property() {
     each(|target| {
         let mut reached = Reached::new();
         for (name, input) in inputs(target) {
             reached.extend(holds("committed", target, &name, &input));
         }
         let properties: Reached = target.properties.iter().copied().collect();
-        assert_eq!(reached, properties, "of `{}`", target.name);
+        assert_eq!(reached, properties, "target `{}`", target.name);
     });
 }
 
 #[test]
-fn so_is_what_a_seed_makes_of_them() {
+fn seeded_mutations_satisfy_every_property() {
     each(|target| mutations("mutated", target, target.mutations));
 }
 
 /// Run with `cargo test -p fuzz -- --ignored`; `--release` makes it faster.
 #[test]
 #[ignore = "takes minutes"]
-fn so_is_a_hundred_times_as_much() {
+fn a_hundred_times_as_many_mutations_satisfy_every_property() {
     each(|target| mutations("long", target, target.mutations * 100));
 }
 
 #[test]
-fn every_target_has_its_folder_and_the_folders_stay_small() {
+fn every_target_has_a_corpus_directory_and_the_corpus_stays_small() {
     let folders: BTreeSet<_> = fs::read_dir(corpus())
         .unwrap()
         .map(|folder| folder.unwrap().file_name().into_string().unwrap())

@@ -1,4 +1,4 @@
-//! A certificate authority for one test, and certificates in files.
+//! A certificate authority for a single test, which writes certificates to files.
 
 use std::{
     fs,
@@ -16,7 +16,7 @@ pub struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
 
-/// A certificate and its key, in PEM.
+/// The paths of a certificate and its key, both in PEM format.
 #[derive(Debug, Clone)]
 pub struct Certificate {
     pub cert: PathBuf,
@@ -30,7 +30,7 @@ impl Authority {
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         match CertifiedIssuer::self_signed(params, key()) {
             Ok(issuer) => Self { issuer },
-            Err(error) => panic!("no authority: {error}"),
+            Err(error) => panic!("cannot create the certificate authority: {error}"),
         }
     }
 
@@ -50,7 +50,7 @@ impl Authority {
         let key = key();
         let cert = match params.signed_by(&key, &self.issuer) {
             Ok(cert) => cert,
-            Err(error) => panic!("no certificate: {error}"),
+            Err(error) => panic!("cannot issue the certificate: {error}"),
         };
         let written = Certificate {
             cert: directory.join(format!("{name}.crt")),
@@ -72,14 +72,14 @@ fn params(names: &[&str]) -> CertificateParams {
     let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
     match CertificateParams::new(names) {
         Ok(params) => params,
-        Err(error) => panic!("no names for a certificate: {error}"),
+        Err(error) => panic!("invalid certificate names: {error}"),
     }
 }
 
 fn key() -> KeyPair {
     match KeyPair::generate() {
         Ok(key) => key,
-        Err(error) => panic!("no key: {error}"),
+        Err(error) => panic!("cannot generate a key: {error}"),
     }
 }
 
@@ -90,7 +90,7 @@ fn write(path: &Path, label: &str, der: &[u8]) {
         pem.push('\n');
     }
     pem = format!("{pem}-----END {label}-----\n");
-    // The rename makes the change atomic: a process that reloads the file never reads half of it.
+    // The rename makes the change atomic, so a process that reloads the file never reads it partially written.
     let part = path.with_extension("part");
     let written = fs::write(&part, pem).and_then(|()| fs::rename(&part, path));
     if let Err(error) = written {

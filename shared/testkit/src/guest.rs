@@ -1,5 +1,5 @@
-//! A client connected as one of the broker's users. It tries what the user is forbidden to do, and records
-//! what the user can receive.
+//! A client connected as one of the broker's users. It tests the user's permissions and records what the user can
+//! receive.
 
 use std::time::Duration;
 
@@ -11,24 +11,24 @@ use tokio::{
     time::timeout,
 };
 
-/// The broker's time limit for reporting a refusal.
+/// The maximum time to wait for the broker to report a permission violation.
 const REFUSED_WITHIN: Duration = Duration::from_secs(30);
 
-/// The time limit for an answer.
+/// The maximum time to wait for a response.
 const ANSWERED_WITHIN: Duration = Duration::from_mins(1);
 
-/// A subject that no user may publish to. The broker works in order: once it has refused this subject, it has
-/// refused everything before it.
+/// A subject that no user can publish to. The broker processes messages in order, so once it has denied this
+/// subject, it has reported all earlier denials.
 const NOBODYS: &str = "nobody.may.publish.this";
 
-/// A request for the connection's own user. Any response, even a refusal, shows that the broker has received
-/// everything sent before.
+/// A request for the connection's own user information. Any response, even a denial, shows that the broker has
+/// received everything sent before it.
 const QUESTION: &str = "$SYS.REQ.USER.INFO";
 
-/// The connection of one user.
+/// A broker connection for one user.
 pub struct Guest {
     pub client: Client,
-    /// The number of times the broker has refused [`QUESTION`].
+    /// The number of times the broker has denied [`QUESTION`].
     unasked: watch::Receiver<u64>,
     refusals: mpsc::UnboundedReceiver<String>,
 }
@@ -42,7 +42,7 @@ pub struct Heard {
 }
 
 impl Guest {
-    /// Connects as a user. `inbox` is the prefix of the subjects where the user may receive answers.
+    /// Connects as a user. `inbox` is the prefix of the subjects on which the user can receive responses.
     pub async fn connect(url: &str, user: &str, password: &str, inbox: &str) -> Self {
         let (tell, refusals) = mpsc::unbounded_channel();
         let (counts, unasked) = watch::channel(0);
@@ -86,7 +86,7 @@ impl Guest {
             .client
             .publish(subject.to_owned(), payload.to_vec().into());
         if let Err(error) = sent.await {
-            panic!("`{subject}` cannot be published to: {error}");
+            panic!("cannot publish to `{subject}`: {error}");
         }
     }
 
@@ -102,10 +102,13 @@ impl Guest {
             }
         };
         let taken = timeout(REFUSED_WITHIN, answered).await;
-        assert!(taken.is_ok(), "the broker does not take what was sent");
+        assert!(
+            taken.is_ok(),
+            "the broker did not confirm the published messages"
+        );
     }
 
-    /// Sends a request and returns the answer with all its headers, or `None` if nobody serves the subject.
+    /// Sends a request and returns the response with all its headers, or `None` if the subject has no responders.
     pub async fn request(
         &self,
         subject: &str,
@@ -127,7 +130,7 @@ impl Guest {
                 payload: message.payload.to_vec(),
             }),
             Err(error) if error.kind() == RequestErrorKind::NoResponders => None,
-            Err(error) => panic!("`{subject}` was not answered: {error}"),
+            Err(error) => panic!("no response on `{subject}`: {error}"),
         }
     }
 
@@ -152,7 +155,7 @@ impl Guest {
         heard
     }
 
-    /// Answers each message on this subject with the result of `answer`.
+    /// Responds to each message on this subject with the result of `answer`.
     pub async fn answer(
         &self,
         subject: &str,
@@ -166,7 +169,7 @@ impl Guest {
                 let headers = message.headers.as_ref().map(pairs).unwrap_or_default();
                 let Some(reply) = message.reply else { continue };
                 let said = answer(&headers, &message.payload);
-                // The caller may be gone by now.
+                // The caller may have disconnected.
                 let _ = client.publish(reply, said.into()).await;
             }
         })
@@ -175,7 +178,7 @@ impl Guest {
     async fn subscribe(&self, subject: &str) -> Subscriber {
         match self.client.subscribe(subject.to_owned()).await {
             Ok(subscriber) => subscriber,
-            Err(error) => panic!("`{subject}` cannot be subscribed to: {error}"),
+            Err(error) => panic!("cannot subscribe to `{subject}`: {error}"),
         }
     }
 
@@ -184,7 +187,7 @@ impl Guest {
         let mut refused = false;
         loop {
             let Ok(Some(text)) = timeout(REFUSED_WITHIN, self.refusals.recv()).await else {
-                panic!("the broker has not refused `{NOBODYS}`, which it must");
+                panic!("expected the broker to deny `{NOBODYS}`");
             };
             refused |= text.contains(what);
             if text.contains(NOBODYS) {

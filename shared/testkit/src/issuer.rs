@@ -1,5 +1,5 @@
-//! An identity provider: signing keys, tokens, and a key set over HTTP. The keys protect nothing, so every
-//! run uses the same ones.
+//! A mock identity provider: signing keys, tokens, and a key set served over HTTP. The keys protect nothing, so
+//! every run uses the same ones.
 
 use std::{
     net::SocketAddr,
@@ -32,7 +32,7 @@ const P256: &str = include_str!("../keys/p256.pem");
 
 /// A signing key of the provider.
 pub struct SigningKey {
-    /// The key id (`kid`) in key sets and token headers.
+    /// The key ID (`kid`) in key sets and token headers.
     pub id: String,
     pair: Pair,
 }
@@ -69,11 +69,11 @@ impl SigningKey {
                 id: id.to_owned(),
                 pair,
             },
-            Err(error) => panic!("the key `{id}` cannot be used: {error}"),
+            Err(error) => panic!("invalid key `{id}`: {error}"),
         }
     }
 
-    /// The public key, as a member of a key set.
+    /// Returns the public key as a key set entry.
     pub fn public(&self) -> Value {
         let mut key = match &self.pair {
             Pair::Rsa(pair) => {
@@ -101,7 +101,7 @@ impl SigningKey {
         key
     }
 
-    /// The usual algorithm for a key of this kind.
+    /// Returns the usual algorithm for this key type.
     pub fn algorithm(&self) -> &'static str {
         match &self.pair {
             Pair::Rsa(_) => "RS256",
@@ -161,7 +161,7 @@ pub fn encoded(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// The JSON key set of these keys.
+/// Returns the JSON key set that contains these keys.
 pub fn key_set<'a>(keys: impl IntoIterator<Item = &'a SigningKey>) -> Value {
     let keys: Vec<_> = keys.into_iter().map(SigningKey::public).collect();
     json!({ "keys": keys })
@@ -171,11 +171,11 @@ fn der(pem: &str) -> Vec<u8> {
     let lines = pem.lines().filter(|line| !line.starts_with("-----"));
     match STANDARD.decode(lines.collect::<String>()) {
         Ok(der) => der,
-        Err(error) => panic!("not PEM: {error}"),
+        Err(error) => panic!("invalid PEM: {error}"),
     }
 }
 
-/// An HTTP server that gives every request the same answer, until the test changes it.
+/// An HTTP server that returns the same response to every request until the test changes it.
 pub struct KeyServer {
     pub address: SocketAddr,
     answer: Arc<Mutex<String>>,
@@ -189,7 +189,7 @@ impl KeyServer {
             Err(error) => panic!("cannot listen: {error}"),
         };
         let Ok(address) = listener.local_addr() else {
-            panic!("no address")
+            panic!("cannot determine the listen address")
         };
         let server = Self {
             address,
@@ -226,7 +226,7 @@ impl KeyServer {
         );
     }
 
-    /// Sets the answer. Each header is a complete line that ends with `\r\n`.
+    /// Sets the response. Each header is a complete line that ends with `\r\n`.
     pub fn answer_with(&self, status: &str, headers: &str, body: &str) {
         let length = body.len();
         let text = format!(
@@ -235,7 +235,7 @@ impl KeyServer {
         *self.answer.lock().unwrap_or_else(PoisonError::into_inner) = text;
     }
 
-    /// The number of requests so far.
+    /// Returns the number of requests received so far.
     pub fn asked(&self) -> usize {
         self.asked.load(Ordering::SeqCst)
     }

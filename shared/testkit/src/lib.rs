@@ -1,13 +1,13 @@
-//! Real processes for tests: one nats-server or a cluster, and our own services. Each process ends when its
-//! guard is dropped or the test is killed. A guard that fails panics with the output of its process. The kit
-//! also makes the certificates and tokens that such processes need.
+//! Real processes for tests: a single nats-server or a cluster, and this project's services. Each process is killed
+//! when its guard is dropped or the test is killed. When a guard fails, it panics with the output of its process.
+//! The kit also creates the certificates and tokens that these processes need.
 //!
-//! * [`process`]: one child process, its output, its signals
-//! * [`nats`]: nats-server, alone or as a cluster
-//! * [`relay`]: a connection to a server that can be slow, fall silent, or break
-//! * [`issuer`]: an identity provider, its keys and tokens
+//! * [`process`]: a child process, its output and signals
+//! * [`nats`]: nats-server, standalone or as a cluster
+//! * [`relay`]: a connection to a server that can be delayed, silenced or dropped
+//! * [`issuer`]: an identity provider with its keys and tokens
 //! * [`authority`]: a certificate authority and its certificates
-//! * [`guest`]: a client that tests the permissions of a broker's user
+//! * [`guest`]: a client that tests the permissions of a broker user
 //! * [`stub`]: a broker that only announces a version
 #![expect(clippy::panic, reason = "a test fails by panicking")]
 

@@ -16,8 +16,8 @@ use tokio::net::TcpSocket;
 
 use crate::{process::Process, relay::Relay};
 
-/// The first version that supports everything under test. Older versions have no groups of appends, or
-/// support them only in part.
+/// The oldest version that supports everything under test. Older versions have no or only partial support for
+/// batched appends.
 const OLDEST: (u32, u32) = (2, 15);
 
 /// A placeholder in configuration files for the test's own storage directory.
@@ -25,16 +25,16 @@ pub const DATA_DIRECTORY: &str = "@DATA@";
 
 #[derive(Debug, Clone, Default)]
 pub struct ServerOptions {
-    /// Additional configuration: users, accounts, limits. A `jetstream` block in it replaces the default one
-    /// and needs [`DATA_DIRECTORY`] as its `store_dir`. The test always sets address and port.
+    /// Additional configuration, such as users, accounts and limits. A `jetstream` block replaces the default one
+    /// and must use [`DATA_DIRECTORY`] as its `store_dir`. The test always sets the address and port.
     pub config: String,
-    /// Syncs every message to disk before it is acknowledged.
+    /// Whether every message is synced to disk before it is acknowledged.
     pub sync_always: bool,
 }
 
-/// A nats-server with JetStream. It keeps its data and its port over a restart.
+/// A nats-server with JetStream. It keeps its data and port across restarts.
 pub struct NatsServer {
-    // Fields are dropped in this order: the process must end before its directory is removed.
+    // Fields are dropped in declaration order: the process must exit before its directory is removed.
     process: Process,
     name: String,
     directory: TempDir,
@@ -83,19 +83,19 @@ impl NatsServer {
         &self.process
     }
 
-    /// Kills the server with SIGKILL and waits until it is gone.
+    /// Kills the server with SIGKILL and waits until it has exited.
     pub async fn kill9(&self) {
         self.process.kill9().await;
     }
 
-    /// Starts the server again on the same port and data. Its old process must have ended.
+    /// Restarts the server with the same port and data. The previous process must have exited.
     pub async fn restart(&mut self) {
         assert!(!self.process.is_running(), "kill `{}` first", self.name);
         self.process = spawn(&self.name, self.directory.path(), &self.config, &self.port);
         self.ready().await;
     }
 
-    /// Like [`Self::restart`], with another configuration.
+    /// Like [`Self::restart`], with a different configuration.
     pub async fn restart_with(&mut self, config: &str) {
         config.clone_into(&mut self.config);
         self.restart().await;
@@ -109,7 +109,7 @@ impl NatsServer {
         self.process.resume();
     }
 
-    /// A client without credentials.
+    /// Connects a client without credentials.
     pub async fn client(&self) -> async_nats::Client {
         match async_nats::connect(self.url()).await {
             Ok(client) => client,
@@ -121,7 +121,7 @@ impl NatsServer {
 /// Several servers that replicate to each other.
 pub struct Cluster {
     pub servers: Vec<NatsServer>,
-    /// The ports that the servers use among themselves.
+    /// The ports used for routes between the servers.
     _routes: Vec<Port>,
     _relays: Vec<Relay>,
 }
@@ -137,10 +137,10 @@ impl Cluster {
         Self::launch(ports, Vec::new(), sync_always).await
     }
 
-    /// Like [`Self::start`], but followers learn of each commit `lag` later than its writer does. A read from
-    /// a follower then misses what was just acknowledged, which otherwise happens only on a busy machine.
+    /// Like [`Self::start`], but followers learn of each commit `lag` later than the writer. A read from a follower
+    /// then misses writes that were just acknowledged, which otherwise happens only on a busy machine.
     pub async fn start_lagging(size: usize, lag: Duration) -> Self {
-        /// How the log entries of a Raft leader begin. They have a connection apart from clients' messages.
+        /// The prefix of a Raft leader's log entries. They use a separate connection from client messages.
         const ENTRIES: &str = "RMSG $NRG.AE.";
         let ports: Vec<_> = (0..size).map(|_| Port::free()).collect();
         let mut relays = Vec::new();
@@ -152,7 +152,7 @@ impl Cluster {
         Self::launch(ports, relays, false).await
     }
 
-    /// Starts a server for each port. The others reach it through its relay, if it has one.
+    /// Starts a server for each port. The other servers connect to it through its relay, if it has one.
     async fn launch(ports: Vec<Port>, relays: Vec<Relay>, sync_always: bool) -> Self {
         let address = |index: usize, port: &Port| {
             let number = relays.get(index).map_or(port.number, Relay::port);
@@ -174,7 +174,7 @@ impl Cluster {
         });
         let servers = join_all(starting).await;
         for server in &servers {
-            // Each server logs either that it leads or which server does.
+            // Each server logs either that it is the leader or which server is.
             server.process.line("metadata leader").await;
         }
         Self {
@@ -184,7 +184,7 @@ impl Cluster {
         }
     }
 
-    /// The addresses of all servers, separated by commas.
+    /// Returns the URLs of all servers, separated by commas.
     pub fn url(&self) -> String {
         let urls: Vec<_> = self.servers.iter().map(NatsServer::url).collect();
         urls.join(",")
@@ -193,7 +193,7 @@ impl Cluster {
     pub fn server(&mut self, name: &str) -> &mut NatsServer {
         match self.servers.iter_mut().find(|server| server.name == name) {
             Some(server) => server,
-            None => panic!("no server is called `{name}`"),
+            None => panic!("no server is named `{name}`"),
         }
     }
 }
@@ -224,14 +224,14 @@ fn spawn(name: &str, directory: &Path, config: &str, port: &Port) -> Process {
     Process::spawn(name, command, &directory.join("log"))
 }
 
-/// The nats-server to run: `CONTROL_PLANE_NATS_SERVER` if it is set, else the one on PATH if it is new
-/// enough, else the one that `deploy/get-nats-server` obtains.
+/// Returns the nats-server binary to run: `CONTROL_PLANE_NATS_SERVER` if it is set, otherwise the one on PATH if it
+/// is new enough, otherwise the one that `deploy/get-nats-server` downloads.
 pub fn server_binary() -> &'static Path {
     static FOUND: OnceLock<PathBuf> = OnceLock::new();
     FOUND.get_or_init(|| {
         #[expect(
             clippy::disallowed_methods,
-            reason = "tests have no host to read the environment"
+            reason = "tests have no host through which to read the environment"
         )]
         if let Some(given) = std::env::var_os("CONTROL_PLANE_NATS_SERVER") {
             return given.into();
@@ -263,9 +263,10 @@ fn is_new_enough(binary: &OsStr) -> bool {
     }
 }
 
-/// A port reserved for one server, even while that server is down. A socket that is bound but does not listen
-/// keeps the port from processes that ask for any free port. A server that asks for this very port still gets
-/// it. This works only on Linux: elsewhere the socket would keep the server out too.
+/// A port reserved for one server, even while that server is down. A socket that is bound but not listening
+/// prevents the port from being assigned to processes that request any free port. A server that requests this
+/// specific port can still bind it. This works only on Linux: on other systems the socket would also block the
+/// server.
 struct Port {
     number: u16,
     _kept: Option<TcpSocket>,
@@ -292,6 +293,6 @@ fn temporary() -> TempDir {
         .tempdir()
     {
         Ok(directory) => directory,
-        Err(error) => panic!("cannot make a temporary directory: {error}"),
+        Err(error) => panic!("cannot create a temporary directory: {error}"),
     }
 }

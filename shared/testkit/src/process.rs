@@ -13,14 +13,14 @@ use std::{
 
 use tokio::{sync::watch, time::timeout};
 
-/// The time limit for a process to print or do what a test waits for. It is generous because builds and other
-/// tests share the cores.
+/// The maximum time to wait for a process to print or do something. It is generous because builds and other tests
+/// share the CPU cores.
 pub const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The number of output lines kept in memory. The log file has all of them.
 const LINES_MAX: usize = 20_000;
 
-/// The log filter of services under test: debug messages, but only warnings from `async_nats` and `sqlx`.
+/// The log filter for services under test: debug level, but only warnings from `async_nats` and `sqlx`.
 pub const SAYS_ALL: &str = "debug,async_nats=warn,sqlx=warn";
 
 /// A running child process. It is killed when this value is dropped.
@@ -29,7 +29,7 @@ pub struct Process {
     pid: libc::pid_t,
     log: PathBuf,
     output: watch::Receiver<Vec<String>>,
-    /// Locked while a signal is sent, so that the pid cannot belong to another process by then.
+    /// Locked while a signal is sent, so that the PID cannot be reused by another process in the meantime.
     exit: Arc<(Mutex<Option<ExitStatus>>, Condvar)>,
     exited: watch::Receiver<Option<ExitStatus>>,
 }
@@ -72,14 +72,14 @@ impl Process {
         lock(&self.exit.0).is_none()
     }
 
-    /// Kills the process with SIGKILL and waits until it is gone.
+    /// Kills the process with SIGKILL and waits until it has exited.
     pub async fn kill9(&self) {
         self.signal(libc::SIGKILL);
         self.wait(PATIENCE).await;
     }
 
-    /// Stops the process and waits until all its threads have stopped. SIGSTOP only requests the stop, and on
-    /// a busy machine a thread runs on for a while.
+    /// Suspends the process and waits until all its threads have stopped. SIGSTOP is asynchronous, and on a busy
+    /// machine a thread can keep running for a while.
     pub fn pause(&self) {
         self.signal(libc::SIGSTOP);
         wait_without_reaping(self.pid, libc::WSTOPPED);
@@ -99,14 +99,14 @@ impl Process {
         self.signal(libc::SIGINT);
     }
 
-    /// Waits until the process has ended.
+    /// Waits until the process has exited.
     pub async fn wait(&self, deadline: Duration) -> ExitStatus {
         let mut exited = self.exited.clone();
         let status = timeout(deadline, exited.wait_for(Option::is_some)).await;
         match status.ok().and_then(Result::ok).and_then(|status| *status) {
             Some(status) => status,
             None => panic!(
-                "`{}` still runs after {deadline:?}\n{}",
+                "`{}` is still running after {deadline:?}\n{}",
                 self.name,
                 self.tail()
             ),
@@ -130,10 +130,10 @@ impl Process {
             .ok()
             .and_then(Result::ok)
             .and_then(|lines| nth(&lines));
-        found.unwrap_or_else(|| panic!("`{}` has not said `{text}`\n{}", self.name, self.tail()))
+        found.unwrap_or_else(|| panic!("`{}` did not print `{text}`\n{}", self.name, self.tail()))
     }
 
-    /// The output since the start, one string a line.
+    /// Returns the output since the process started, one string per line.
     pub fn output(&self) -> Vec<String> {
         self.output.borrow().clone()
     }
@@ -149,7 +149,7 @@ impl Process {
     fn signal(&self, signal: libc::c_int) {
         let exit = lock(&self.exit.0);
         if exit.is_none() {
-            // SAFETY: the lock is held and the child is not reaped, so the pid is still its own.
+            // SAFETY: the lock is held and the child has not been reaped, so the PID still belongs to it.
             unsafe { libc::kill(self.pid, signal) };
         }
     }
@@ -161,16 +161,17 @@ impl Drop for Process {
             eprintln!("{}", self.tail());
         }
         self.signal(libc::SIGKILL);
-        // The process must be gone before its directory can be removed.
+        // The process must exit before its directory can be removed.
         let (exit, ended) = self.exit.as_ref();
         let patience = Duration::from_secs(5);
         drop(ended.wait_timeout_while(lock(exit), patience, |exit| exit.is_none()));
     }
 }
 
-/// A binary of this workspace, built beside the running test.
+/// Returns the path of a workspace binary that was built alongside the running test.
 pub fn binary(name: &str) -> PathBuf {
-    let test = std::env::current_exe().unwrap_or_else(|error| panic!("no test binary: {error}"));
+    let test = std::env::current_exe()
+        .unwrap_or_else(|error| panic!("cannot determine the path of the test binary: {error}"));
     let path = test.ancestors().nth(2).map(|debug| debug.join(name));
     match path {
         Some(path) if path.is_file() => path,
@@ -187,14 +188,13 @@ fn start(command: &mut Command, log: &Path) -> io::Result<(Child, watch::Receive
         .stderr(writer);
     die_with_parent(command);
     let child = spawn_from_lasting_thread(command);
-    // The command holds the write end of the pipe. It must be closed here, or the reader never reaches the
-    // end.
+    // The command holds the write end of the pipe. It must be closed here, or the reader never sees EOF.
     command.stdout(Stdio::null()).stderr(Stdio::null());
     let child = child?;
     let (lines, output) = watch::channel(Vec::new());
     thread::spawn(move || {
         for line in BufReader::new(reader).lines().map_while(Result::ok) {
-            // The file is only for people: a full disk must not fail the test.
+            // The file is only for debugging, so a full disk must not fail the test.
             let _ = writeln!(file, "{line}");
             lines.send_modify(|lines| {
                 if lines.len() < LINES_MAX {
@@ -210,7 +210,7 @@ fn start(command: &mut Command, log: &Path) -> io::Result<(Child, watch::Receive
 #[expect(unsafe_code, reason = "the death signal is set between fork and exec")]
 fn die_with_parent(command: &mut Command) {
     #[cfg(target_os = "linux")]
-    // SAFETY: prctl is async-signal-safe and touches no memory of the parent.
+    // SAFETY: prctl is async-signal-safe and does not touch the parent's memory.
     unsafe {
         command.pre_exec(|| {
             libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL);
@@ -221,8 +221,8 @@ fn die_with_parent(command: &mut Command) {
     let _ = command;
 }
 
-/// Spawns the command from a thread that never ends. The death signal is sent when the *thread* that forked
-/// ends, and the thread of a test ends with the test.
+/// Spawns the command from a thread that never exits. The death signal is sent when the *thread* that forked exits,
+/// and a test's thread exits with the test.
 fn spawn_from_lasting_thread(command: &mut Command) -> io::Result<Child> {
     type Job = (Command, mpsc::Sender<(Command, io::Result<Child>)>);
     static SPAWNER: OnceLock<mpsc::Sender<Job>> = OnceLock::new();
@@ -238,10 +238,10 @@ fn spawn_from_lasting_thread(command: &mut Command) -> io::Result<Child> {
     });
     let (done, result) = mpsc::channel();
     let taken = std::mem::replace(command, Command::new("true"));
-    let gone = |_| io::Error::other("the thread that starts processes is gone");
+    let gone = |_| io::Error::other("the thread that spawns processes has exited");
     spawner
         .send((taken, done))
-        .map_err(|_| io::Error::other("the thread that starts processes is gone"))?;
+        .map_err(|_| io::Error::other("the thread that spawns processes has exited"))?;
     let (returned, child) = result.recv().map_err(gone)?;
     *command = returned;
     child
@@ -249,7 +249,7 @@ fn spawn_from_lasting_thread(command: &mut Command) -> io::Result<Child> {
 
 #[expect(
     unsafe_code,
-    reason = "the standard library can only wait and reap at once"
+    reason = "the standard library cannot wait for a child without reaping it"
 )]
 fn wait_without_reaping(pid: libc::pid_t, until: libc::c_int) {
     let Ok(id) = libc::id_t::try_from(pid) else {
