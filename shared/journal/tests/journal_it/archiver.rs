@@ -187,7 +187,7 @@ async fn several_at_once(world: &World) {
 }
 
 #[tokio::test]
-async fn several_archivers_at_once_seal_and_purge_the_same() {
+async fn concurrent_archivers_seal_and_purge_consistently_on_one_server() {
     several_at_once(&World::one_server(1).await).await;
 }
 
