@@ -1,4 +1,4 @@
-//! Bundles, facts and verdicts, each as a table.
+//! Table-driven tests for bundles, facts and verdicts.
 
 #![allow(
     clippy::unwrap_used,
@@ -9,7 +9,7 @@
 )]
 #![allow(
     clippy::needless_pass_by_value,
-    reason = "inputs and expectations are written where they are handed over"
+    reason = "inputs and expectations are written inline at the call site"
 )]
 #![allow(
     clippy::needless_raw_string_hashes,
@@ -50,8 +50,8 @@ mod sums;
 mod unknown_inputs;
 #[path = "policy/verdicts.rs"]
 mod verdicts;
-// A private module of the library, like `keeping`.
-#[allow(dead_code, reason = "the library uses it all")]
+// Another private module of the library, like `keeping`.
+#[allow(dead_code, reason = "the library uses the rest")]
 #[path = "../src/limits/window.rs"]
 mod window;
 #[path = "policy/windows.rs"]

@@ -1,4 +1,4 @@
-//! Schedules: what is created, what runs, and what is left out or made up for.
+//! Tests for schedules: creation, runs, and which runs are skipped or caught up.
 
 use contracts::{
     event::{Event, Service},
@@ -23,12 +23,12 @@ use uuid::Uuid;
 
 use super::kit::{DAY, HOUR, MINUTE, Shop, draft, given, step, who, workspace};
 
-/// So long after midnight of the first day of a year.
+/// Returns the timestamp `ms` milliseconds after midnight on January 1.
 fn at(ms: i64) -> Timestamp {
     Timestamp::from_millis(1_767_225_600_000 + ms)
 }
 
-/// A schedule for each hour.
+/// An hourly schedule.
 fn hourly() -> ScheduleCreated {
     let draft = draft(&[step("a")]);
     ScheduleCreated {
@@ -49,7 +49,7 @@ fn hourly() -> ScheduleCreated {
     }
 }
 
-/// Stores what was decided.
+/// Stores the events.
 fn after(schedule: Schedule, events: impl IntoIterator<Item = Event>) -> Schedule {
     events.into_iter().fold(schedule, |schedule, event| {
         let aggregate = AggregateId::schedule(workspace(), &"hourly".parse().unwrap());
@@ -79,7 +79,7 @@ fn disabled(schedule: Schedule) -> Schedule {
 }
 
 #[test]
-fn the_same_schedule_again_changes_nothing_and_another_one_is_refused() {
+fn recreating_a_schedule_is_idempotent_and_a_different_definition_is_rejected() {
     let schedule = created(Schedule::default(), hourly());
     let mut again = hourly();
     again.created_at = at(DAY);
@@ -115,7 +115,7 @@ fn a_disabled_schedule_is_replaced_by_the_next_one() {
 }
 
 #[test]
-fn disabling_twice_keeps_the_first_reason_and_an_unknown_one_is_refused() {
+fn disabling_is_idempotent_and_an_unknown_schedule_is_rejected() {
     let id = "hourly".parse().unwrap();
     let disable =
         |schedule: &Schedule| schedule::disable(schedule, &id, &who("bob"), None, at(DAY));
@@ -129,7 +129,7 @@ fn due(schedule: &ScheduleCreated, since: Timestamp, now: Timestamp) -> Due {
     run::due(schedule, &Timing::of(schedule).unwrap(), since, now)
 }
 
-/// What follows, as minutes: the run, the next time, and the number of missed runs.
+/// Returns the due run and the next run time, both in minutes, and the number of missed runs.
 fn told(due: &Due) -> (Option<i64>, Option<i64>, usize) {
     let minutes = |instant: Timestamp| (instant.as_millis() - at(0).as_millis()) / MINUTE;
     let missed = due.missed.as_ref().map_or(0, |missed| missed.count);
@@ -137,11 +137,11 @@ fn told(due: &Due) -> (Option<i64>, Option<i64>, usize) {
 }
 
 #[test]
-fn the_first_run_is_at_the_first_time_after_the_creation() {
+fn the_first_run_is_at_the_first_matching_time_after_creation() {
     let schedule = hourly();
     let first = due(&schedule, schedule.created_at, schedule.created_at);
     assert_eq!(told(&first), (None, Some(60), 0));
-    // A schedule that is created at one of its times does not run at once.
+    // A schedule that is created exactly at a matching time does not run immediately.
     let mut sharp = hourly();
     sharp.created_at = at(HOUR);
     let first = due(&sharp, sharp.created_at, sharp.created_at);
@@ -149,13 +149,13 @@ fn the_first_run_is_at_the_first_time_after_the_creation() {
 }
 
 #[test]
-fn each_time_runs_and_is_followed_by_the_next_one() {
+fn each_due_time_runs_and_schedules_the_next_one() {
     let schedule = hourly();
     for late in [0, 300, 59 * MINUTE] {
         let due = due(&schedule, at(HOUR), at(HOUR + late));
         assert_eq!(told(&due), (Some(60), Some(120), 0), "{late} ms late");
     }
-    // A slow clock changes nothing: the broker's was the one that counts.
+    // A slow local clock has no effect, because the broker's clock is authoritative.
     assert_eq!(
         told(&due(&schedule, at(HOUR), at(0))),
         (Some(60), Some(120), 0)
@@ -163,13 +163,13 @@ fn each_time_runs_and_is_followed_by_the_next_one() {
 }
 
 #[test]
-fn a_wake_up_between_two_times_only_leads_to_the_next_one() {
+fn a_timer_between_two_run_times_only_schedules_the_next_one() {
     let due = due(&hourly(), at(HOUR + MINUTE), at(HOUR + MINUTE));
     assert_eq!(told(&due), (None, Some(120), 0));
 }
 
 #[test]
-fn after_an_outage_each_missed_run_is_made_up_for_in_order() {
+fn missed_runs_are_caught_up_in_order_after_an_outage() {
     let schedule = hourly();
     let (now, mut next, mut runs) = (at(5 * HOUR + MINUTE), at(HOUR), Vec::new());
     while next <= now {
@@ -182,21 +182,21 @@ fn after_an_outage_each_missed_run_is_made_up_for_in_order() {
 }
 
 #[test]
-fn what_is_too_late_is_told_and_the_rest_is_made_up_for() {
+fn runs_outside_the_catch_up_window_are_reported_and_the_rest_run() {
     let mut schedule = hourly();
     schedule.catch_up_ms = (2 * HOUR).cast_unsigned();
     let late = due(&schedule, at(HOUR), at(5 * HOUR + MINUTE));
     assert_eq!(told(&late), (Some(4 * 60), Some(5 * 60), 3));
     let missed = late.missed.unwrap();
     assert_eq!((missed.first, missed.before), (at(HOUR), at(4 * HOUR)));
-    // Nothing is left within the window.
+    // No run falls within the catch-up window.
     schedule.catch_up_ms = MINUTE.cast_unsigned();
     let late = due(&schedule, at(HOUR), at(5 * HOUR + 2 * MINUTE));
     assert_eq!(told(&late), (None, Some(6 * 60), 5));
 }
 
 #[test]
-fn an_outage_of_months_brings_few_runs_and_takes_little_time() {
+fn catching_up_after_months_is_bounded() {
     let mut schedule = hourly();
     schedule.cron = "* * * * *".to_owned();
     let late = due(&schedule, at(HOUR), at(200 * DAY));
@@ -220,7 +220,7 @@ fn id(definition: &Definition, time: i64) -> ExecutionId {
 }
 
 #[test]
-fn each_time_of_each_definition_has_an_execution_of_its_own() {
+fn each_run_time_of_each_definition_has_its_own_execution() {
     let definition = definition();
     assert_eq!(id(&definition, HOUR), id(&definition, HOUR));
     assert_ne!(id(&definition, HOUR), id(&definition, 2 * HOUR));
@@ -231,7 +231,7 @@ fn each_time_of_each_definition_has_an_execution_of_its_own() {
     assert_ne!(id(&definition, HOUR), id(&again, HOUR));
 }
 
-/// Submits a run to an execution in some state.
+/// Submits a scheduled run to an execution in the given state.
 fn submit(state: &Execution, after: Option<ExecutionId>, now: i64) -> Vec<Event> {
     let definition = definition();
     let (id, created) = (id(&definition, HOUR), &definition.created);
@@ -256,7 +256,7 @@ fn stored(state: Execution, events: &[Event]) -> Execution {
 }
 
 #[test]
-fn a_run_is_submitted_once_however_often_its_time_is_delivered() {
+fn a_run_is_submitted_once_even_if_its_timer_is_redelivered() {
     let events = submit(&Execution::NeverReceived, None, HOUR);
     assert_eq!(events.len(), 1);
     let Event::IntentReceived(intent) = &events[0] else {
@@ -265,14 +265,14 @@ fn a_run_is_submitted_once_however_often_its_time_is_delivered() {
     assert_eq!(intent.schedule.as_ref().unwrap().at, at(HOUR));
     assert_eq!(intent.start, Start::Auto);
     let state = stored(Execution::NeverReceived, &events);
-    // The second delivery finds another run under way, which changes nothing any more.
+    // The second delivery finds another run in progress, which no longer affects this one.
     let other = ExecutionId::of(Uuid::from_u128(7));
     assert_eq!(submit(&state, Some(other), 2 * HOUR), []);
     assert_eq!(submit(&state, None, 3 * HOUR), []);
 }
 
 #[test]
-fn a_run_that_is_left_out_is_there_and_names_the_one_that_is_under_way() {
+fn a_skipped_run_is_recorded_and_refers_to_the_running_one() {
     let under_way = ExecutionId::of(Uuid::from_u128(7));
     let events = submit(&Execution::NeverReceived, Some(under_way), HOUR);
     assert_eq!(events.len(), 2);
@@ -291,7 +291,7 @@ fn a_run_that_is_left_out_is_there_and_names_the_one_that_is_under_way() {
             .unwrap()
             .contains(&under_way.to_string())
     );
-    // Whoever died between the two events is followed by somebody who stores the second one.
+    // If a process crashes between the two events, the next one stores the second event.
     let half = stored(Execution::NeverReceived, &events[..1]);
     let rest = submit(&half, None, 2 * HOUR);
     assert!(matches!(rest.as_slice(), [Event::CancelRequested(_)]));
@@ -299,7 +299,7 @@ fn a_run_that_is_left_out_is_there_and_names_the_one_that_is_under_way() {
 }
 
 #[test]
-fn only_what_has_not_ended_is_under_way() {
+fn only_an_unfinished_execution_counts_as_running() {
     assert!(!run::is_under_way(&Execution::NeverReceived));
     let running = given(&[step("a")]).driven();
     assert!(run::is_under_way(&running.state));
@@ -308,7 +308,7 @@ fn only_what_has_not_ended_is_under_way() {
 }
 
 #[test]
-fn a_plan_that_would_be_refused_every_time_is_told_beforehand() {
+fn a_draft_that_would_always_be_rejected_is_reported_in_advance() {
     let catalogue = Shop::stocked().catalogue;
     let faults = |schedule: &ScheduleCreated| run::faults(&workspace(), schedule, &catalogue);
     let mut schedule = hourly();
@@ -316,7 +316,7 @@ fn a_plan_that_would_be_refused_every_time_is_told_beforehand() {
     let unknown = json!({ "steps": [{ "id": "a", "uses": "nobody/act" }] });
     schedule.draft = unknown.as_object().cloned();
     assert_eq!(faults(&schedule)[0].path, "/steps/0/uses");
-    // An outside planner drafts each time.
+    // Without a draft, an external planner drafts each run.
     schedule.draft = None;
     assert_eq!(faults(&schedule), []);
 }

@@ -1,4 +1,4 @@
-//! Schemas that a publisher may have written to keep the services busy that check by them.
+//! Tests for schemas that a malicious publisher could write to make validation expensive.
 
 use domain::schema::{PATTERNS_BYTES_MAX, check, findings::nearest};
 use serde_json::{Map, Value, json};
@@ -25,29 +25,29 @@ fn chain(length: usize, refer: impl Fn(Value) -> Value) -> Value {
 }
 
 #[test]
-fn what_doubles_with_each_reference_is_refused() {
+fn a_schema_whose_cost_doubles_with_each_reference_is_rejected() {
     let beside = |next: Value| json!({ "allOf": [next.clone(), next] });
     taken(&chain(8, beside));
-    assert!(refused(&chain(50, beside)).contains("apply to one place"));
-    // The same holds for instances that are as deep as the schema.
+    assert!(refused(&chain(50, beside)).contains("may apply to a single value"));
+    // The same applies to instances that are as deep as the schema.
     let below = |next: Value| json!({ "properties": { "x": { "anyOf": [next.clone(), next] } } });
-    assert!(refused(&chain(50, below)).contains("apply to one place"));
+    assert!(refused(&chain(50, below)).contains("may apply to a single value"));
     let tree = json!({ "items": { "allOf": [{ "$ref": "#" }, { "$ref": "#" }] } });
-    assert!(refused(&tree).contains("apply to one place"));
+    assert!(refused(&tree).contains("may apply to a single value"));
 }
 
 #[test]
-fn what_has_no_end_is_refused() {
-    let without_end = "without an end";
+fn reference_cycles_and_long_chains_are_rejected() {
+    let without_end = "infinite reference cycle";
     assert!(refused(&json!({ "$ref": "#" })).contains(without_end));
     let round = json!({ "$ref": "#/$defs/a", "$defs": { "a": { "not": { "$ref": "#" } } } });
     assert!(refused(&round).contains(without_end));
     let long = chain(5_000, |next| next);
-    assert!(refused(&long).contains("refer to each other in a row"));
+    assert!(refused(&long).contains("nested or referenced subschemas"));
 }
 
 #[test]
-fn what_refers_to_itself_one_level_deeper_is_usual() {
+fn ordinary_recursive_schemas_are_accepted() {
     taken(&json!({
         "properties": {
             "name": { "type": "string" },
@@ -71,14 +71,17 @@ fn what_refers_to_itself_one_level_deeper_is_usual() {
         { "properties": { "or": list }, "required": ["or"] },
         { "properties": { "is": { "type": "integer" } }, "required": ["is"] },
     ] }));
-    // Each level doubles here, as both ask for the same member.
+    // The cost doubles at each level, because both alternatives recurse through the same field.
     let sides =
         |name: &str| json!({ "properties": { "op": { "const": name }, "left": { "$ref": "#" } } });
-    assert!(refused(&json!({ "anyOf": [sides("+"), sides("-")] })).contains("under one name"));
+    assert!(
+        refused(&json!({ "anyOf": [sides("+"), sides("-")] }))
+            .contains("define each recursive field in only one subschema")
+    );
 }
 
 #[test]
-fn references_stay_inside() {
+fn references_must_resolve_within_the_schema() {
     for reference in [
         "https://example.org/a.json",
         "other.json",
@@ -91,16 +94,16 @@ fn references_stay_inside() {
         assert!(refused(&schema).contains(reference), "{reference}");
     }
     taken(&json!({ "$ref": "#/$defs/%61", "$defs": { "a": {} } }));
-    // References inside a part with an `$id` begin at that part.
+    // References inside a subschema with an `$id` are relative to that subschema.
     let inner = json!({ "properties": { "a": { "$id": "urn:a", "$ref": "#" } } });
-    assert!(refused(&inner).contains("without an end"));
+    assert!(refused(&inner).contains("infinite reference cycle"));
     let part = |inside: Value| json!({ "$id": "urn:a", "items": inside });
     let twice = json!({ "properties": { "a": part(json!(true)), "b": part(json!(false)) } });
-    assert!(refused(&twice).contains("two different parts"));
+    assert!(refused(&twice).contains("two different subschemas"));
 }
 
 #[test]
-fn patterns_are_few_and_small() {
+fn the_number_and_size_of_patterns_are_limited() {
     taken(&json!({ "pattern": r"^[\w.+-]+@[\w-]+(\.[\w-]+)+$" }));
     taken(&json!({ "pattern": r"^\p{Lu}[\p{L} '-]{0,60}$" }));
     refused(&json!({ "pattern": r"(\pL\w|x){999}y" }));
@@ -117,7 +120,7 @@ fn patterns_are_few_and_small() {
 }
 
 #[test]
-fn a_slip_is_told_from_another_name() {
+fn a_typo_is_distinguished_from_a_different_name() {
     const KNOWN: [&str; 3] = ["actions", "playbooks", "backoffMsMax"];
     for (name, meant) in [
         ("playbook", "playbooks"),

@@ -1,4 +1,4 @@
-//! The second verdict: inputs that have become known, and a policy that has changed.
+//! Tests for the second verdict, which a step gets when its inputs become known or the policy changes.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use super::kit::{
     HOUR, Input, World, assist, autonomous, blocked, bound, given, policy, rule, step, tried,
 };
 
-/// The step `b` takes the output of `a`, and `a` has ended.
+/// Step `b` uses the output of `a`, which has completed.
 fn proposed(setting: impl FnOnce(World) -> World) -> World {
     setting(given(&[step("a"), bound("b", "a")]))
         .driven()
@@ -24,7 +24,7 @@ fn proposed(setting: impl FnOnce(World) -> World) -> World {
 }
 
 #[test]
-fn a_step_whose_inputs_come_from_outputs_is_judged_before_it_starts() {
+fn a_step_with_inputs_from_outputs_is_evaluated_before_it_starts() {
     let world = proposed(|world| world)
         .again()
         .then_nothing()
@@ -43,7 +43,7 @@ fn a_step_whose_inputs_come_from_outputs_is_judged_before_it_starts() {
 }
 
 #[test]
-fn a_second_verdict_may_ask_for_a_human() {
+fn a_second_verdict_can_require_approval() {
     proposed(|world| world.says("b", assist()))
         .when(Input::Verifier)
         .then(["b judged: assist"])
@@ -57,7 +57,7 @@ fn a_second_verdict_may_ask_for_a_human() {
 }
 
 #[test]
-fn a_second_verdict_may_end_the_run() {
+fn a_second_verdict_can_fail_the_run() {
     let world = proposed(|world| world);
     world
         .says("b", blocked())
@@ -70,7 +70,7 @@ fn a_second_verdict_may_end_the_run() {
 }
 
 #[test]
-fn a_second_verdict_that_ends_the_run_waits_for_siblings() {
+fn a_blocking_second_verdict_waits_for_running_steps() {
     given(&[step("a"), bound("b", "a"), step("c")])
         .driven()
         .when_succeeded("a")
@@ -87,7 +87,7 @@ fn a_second_verdict_that_ends_the_run_waits_for_siblings() {
 }
 
 #[test]
-fn a_judgement_that_answers_an_older_proposal_changes_nothing() {
+fn a_verdict_for_an_older_proposal_is_ignored() {
     let mut world = proposed(|world| world);
     let answer = world.decide(&Input::Verifier).unwrap();
     let Some(Event::StepJudged(mut stale)) = answer.into_iter().next() else {
@@ -108,7 +108,7 @@ fn a_judgement_that_answers_an_older_proposal_changes_nothing() {
 }
 
 #[test]
-fn a_policy_that_changes_before_the_start_is_asked_first() {
+fn a_policy_change_before_the_start_triggers_reevaluation() {
     given(&[step("a")])
         .judged()
         .catalogue(|shop| shop.activate("other"))
@@ -121,7 +121,7 @@ fn a_policy_that_changes_before_the_start_is_asked_first() {
 }
 
 #[test]
-fn a_policy_that_changes_while_a_step_is_proposed_is_the_one_that_judges_it() {
+fn a_proposed_step_is_evaluated_by_the_newest_policy() {
     proposed(|world| world)
         .catalogue(|shop| shop.activate("other"))
         .when(Input::Verifier)
@@ -131,7 +131,7 @@ fn a_policy_that_changes_while_a_step_is_proposed_is_the_one_that_judges_it() {
 }
 
 #[test]
-fn a_policy_that_changes_after_the_second_verdict_is_asked_again() {
+fn a_policy_change_after_the_second_verdict_triggers_reevaluation() {
     proposed(|world| world)
         .when(Input::Verifier)
         .catalogue(|shop| shop.activate("other"))
@@ -140,7 +140,7 @@ fn a_policy_that_changes_after_the_second_verdict_is_asked_again() {
 }
 
 #[test]
-fn a_step_that_is_tried_again_meets_the_policy_of_then() {
+fn a_retried_step_is_evaluated_by_the_current_policy() {
     given(&[tried("a", 2)])
         .policy_says("other", "a", blocked())
         .driven()
@@ -170,7 +170,7 @@ fn approved_under_another_policy(setting: impl FnOnce(World) -> World) -> World 
 }
 
 #[test]
-fn a_block_and_its_votes_stand_where_the_new_policy_has_the_same_rule() {
+fn votes_are_kept_if_the_new_policy_has_the_same_approval_rule() {
     approved_under_another_policy(|world| world.policy_says("other", "a", assist()))
         .then(["a judged: assist"])
         .when_woken(1)
@@ -205,7 +205,7 @@ fn a_new_approval_rule_opens_a_new_block() {
 }
 
 #[test]
-fn a_new_tier_opens_a_new_block() {
+fn a_new_risk_tier_opens_a_new_block() {
     let mut higher = assist();
     higher.tier = contracts::plan::RiskTier::High;
     approved_under_another_policy(|world| world.policy_says("other", "a", higher))
@@ -214,7 +214,7 @@ fn a_new_tier_opens_a_new_block() {
 }
 
 #[test]
-fn a_new_policy_may_need_no_human_any_more() {
+fn a_new_policy_can_remove_the_need_for_approval() {
     approved_under_another_policy(|world| world.policy_says("other", "a", autonomous()))
         .then(["a judged: autonomous"])
         .when_woken(1)
@@ -222,7 +222,7 @@ fn a_new_policy_may_need_no_human_any_more() {
 }
 
 #[test]
-fn a_new_policy_may_block_what_people_have_approved() {
+fn a_new_policy_can_block_an_approved_step() {
     approved_under_another_policy(|world| world.policy_says("other", "a", blocked()))
         .then(["a judged: blocked"])
         .when_woken(1)
@@ -230,7 +230,7 @@ fn a_new_policy_may_block_what_people_have_approved() {
 }
 
 #[test]
-fn a_vote_for_a_superseded_block_does_not_count_where_it_is_recorded() {
+fn a_vote_for_a_superseded_block_does_not_count_even_if_recorded() {
     let mut world = given(&[step("a")])
         .says("a", assist())
         .policy_says("other", "a", assist().quorum(2))
@@ -252,7 +252,7 @@ fn a_vote_for_a_superseded_block_does_not_count_where_it_is_recorded() {
 }
 
 #[test]
-fn a_judgement_names_the_policy_it_was_given_by() {
+fn a_step_verdict_records_its_policy_version() {
     let world = proposed(|world| world)
         .catalogue(|shop| shop.activate("other"))
         .when(Input::Verifier);

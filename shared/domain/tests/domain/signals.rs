@@ -1,4 +1,4 @@
-//! Messages from outside, before and after the step that waits for them, and comments.
+//! Tests for comments, and for signals that arrive before or after the step that waits for them.
 
 use contracts::{
     event::{Event, Service},
@@ -39,7 +39,7 @@ fn output(world: &World) -> Option<&Value> {
 }
 
 #[test]
-fn a_step_waits_for_its_message() {
+fn a_step_waits_for_its_signal() {
     let world = given(&[gate(None)])
         .driven()
         .then(["run 1 started", "gate started #1"])
@@ -58,7 +58,7 @@ fn a_step_waits_for_its_message() {
 }
 
 #[test]
-fn a_message_that_came_first_counts() {
+fn a_signal_that_arrives_before_its_step_counts() {
     let early = signalled(given(&[gate(None), step("b")]), "delivered", &json!(null));
     let world = early.driven().then([
         "run 1 started",
@@ -70,20 +70,20 @@ fn a_message_that_came_first_counts() {
 }
 
 #[test]
-fn a_message_that_never_comes_fails_the_step() {
+fn a_step_fails_if_its_signal_never_arrives() {
     let waiting = given(&[gate(Some(5000))]).driven();
     assert_eq!(waiting.waits()[0].due, at(5000));
     waiting
         .at(5000)
         .when_timer(1)
         .then(["gate failed #1: NO_SIGNAL", "failed: STEP_FAILED"]);
-    // Without a limit of its own it waits for thirty days.
+    // The default timeout is 30 days.
     let patient = given(&[gate(None)]).driven();
     assert_eq!(patient.waits()[0].due, at(30 * DAY));
 }
 
 #[test]
-fn a_cancelled_run_waits_for_no_message() {
+fn a_cancelled_run_stops_waiting_for_signals() {
     given(&[gate(None)])
         .driven()
         .when(Input::Cancel("sam"))
@@ -93,7 +93,7 @@ fn a_cancelled_run_waits_for_no_message() {
 }
 
 #[test]
-fn the_first_message_under_a_name_counts() {
+fn the_first_signal_with_a_given_name_counts() {
     let world = signalled(given(&[gate(None)]), "delivered", &json!(1));
     let again = |name: &str, data: &Value| {
         let name = name.parse().unwrap();
@@ -109,7 +109,7 @@ fn the_first_message_under_a_name_counts() {
 }
 
 #[test]
-fn an_execution_takes_a_hundred_messages() {
+fn an_execution_accepts_at_most_100_signals() {
     let mut world = given(&[gate(None)]);
     for number in 0..100 {
         world = signalled(world, &format!("m-{number}"), &json!(number));
@@ -120,7 +120,7 @@ fn an_execution_takes_a_hundred_messages() {
 }
 
 #[test]
-fn readers_see_the_last_comments() {
+fn the_record_shows_the_latest_comments() {
     let mut world = given(&[step("a")]);
     for number in 0..60 {
         let text = format!("comment {number}");

@@ -1,4 +1,4 @@
-//! Stopping: cancels, deadlines and missing skills. Also pauses.
+//! Tests for pauses, and for stopping because of a cancellation, a deadline or an unavailable skill.
 
 use contracts::{
     event::Event,
@@ -12,7 +12,7 @@ use super::kit::{
 };
 
 #[test]
-fn a_cancel_against_a_completion_in_flight_records_both() {
+fn a_cancellation_that_races_with_a_completion_records_both() {
     given(&[step("a"), after("b", &["a"])])
         .driven()
         .when(Input::Cancel("sam"))
@@ -28,7 +28,7 @@ fn a_cancel_against_a_completion_in_flight_records_both() {
 }
 
 #[test]
-fn a_cancel_after_the_last_completion_still_cancels_before_the_end_is_stored() {
+fn a_cancellation_after_the_last_step_applies_until_completion_is_recorded() {
     given(&[step("a")])
         .driven()
         .when_succeeded("a")
@@ -38,7 +38,7 @@ fn a_cancel_after_the_last_completion_still_cancels_before_the_end_is_stored() {
 }
 
 #[test]
-fn a_cancel_of_a_blocked_step_leaves_nothing_to_vote_on() {
+fn a_blocked_step_cannot_be_approved_after_cancellation() {
     given(&[step("a")])
         .says("a", assist())
         .driven()
@@ -52,7 +52,7 @@ fn a_cancel_of_a_blocked_step_leaves_nothing_to_vote_on() {
 }
 
 #[test]
-fn a_cancel_after_the_vote_stops_what_the_vote_let_through() {
+fn a_cancellation_after_approval_prevents_the_step_from_starting() {
     given(&[step("a")])
         .says("a", assist())
         .driven()
@@ -63,7 +63,7 @@ fn a_cancel_after_the_vote_stops_what_the_vote_let_through() {
 }
 
 #[test]
-fn a_cancel_before_the_run_ends_it_without_a_run() {
+fn a_cancellation_before_the_start_finishes_without_a_run() {
     for world in [
         given(&[step("a")]),
         given(&[step("a")]).planned(),
@@ -81,7 +81,7 @@ fn a_cancel_before_the_run_ends_it_without_a_run() {
 }
 
 #[test]
-fn a_cancel_ends_what_waits_to_be_tried_again() {
+fn a_cancellation_drops_a_pending_retry() {
     given(&[tried("a", 2)])
         .driven()
         .when_failed("a")
@@ -95,7 +95,7 @@ fn a_cancel_ends_what_waits_to_be_tried_again() {
 }
 
 #[test]
-fn an_attempt_that_its_process_abandoned_ends_when_its_wake_up_comes_again() {
+fn an_abandoned_attempt_fails_when_its_wake_up_is_redelivered() {
     let stopping = given(&[step("a"), step("b")])
         .driven()
         .when(Input::Cancel("sam"))
@@ -113,7 +113,7 @@ fn an_attempt_that_its_process_abandoned_ends_when_its_wake_up_comes_again() {
 }
 
 #[test]
-fn the_deadline_acts_at_every_stage() {
+fn the_deadline_applies_in_every_stage() {
     let drafted = || {
         let mut submission = submission(None);
         submission.deadline_at = Some(at(DEADLINE));
@@ -155,7 +155,7 @@ fn the_deadline_acts_at_every_stage() {
 }
 
 #[test]
-fn the_deadline_waits_for_what_is_in_flight() {
+fn the_deadline_waits_for_running_steps() {
     with_deadline(&[step("a"), wait("b", DAY), after("c", &["a"])])
         .driven()
         .at(DEADLINE)
@@ -173,7 +173,7 @@ fn the_deadline_waits_for_what_is_in_flight() {
 }
 
 #[test]
-fn a_skill_that_is_disabled_between_compile_and_dispatch_ends_the_run() {
+fn a_skill_disabled_between_compilation_and_dispatch_fails_the_run() {
     given(&[step("a")])
         .judged()
         .catalogue(|shop| shop.disable("ops", None))
@@ -184,7 +184,7 @@ fn a_skill_that_is_disabled_between_compile_and_dispatch_ends_the_run() {
 }
 
 #[test]
-fn a_skill_that_is_disabled_during_the_run_waits_for_what_runs() {
+fn a_skill_disabled_during_the_run_lets_running_steps_finish() {
     given(&[step("a"), step("b"), after("c", &["a"])])
         .driven()
         .catalogue(|shop| shop.disable("ops", Some("1.0.0")))
@@ -197,7 +197,7 @@ fn a_skill_that_is_disabled_during_the_run_waits_for_what_runs() {
 }
 
 #[test]
-fn the_end_names_the_step_it_came_from() {
+fn a_failure_records_the_step_that_caused_it() {
     let direct = given(&[step("a")])
         .judged()
         .catalogue(|shop| shop.disable("ops", None))
@@ -219,7 +219,7 @@ fn the_end_names_the_step_it_came_from() {
 }
 
 #[test]
-fn a_pause_starts_nothing_new_and_records_what_ends() {
+fn a_pause_starts_no_new_steps_but_records_results() {
     let world = paused(given(&[step("a"), after("b", &["a"])]).driven())
         .is(Status::Paused)
         .when_succeeded("a")
@@ -233,7 +233,7 @@ fn a_pause_starts_nothing_new_and_records_what_ends() {
 }
 
 #[test]
-fn a_run_ends_though_it_is_paused_when_nothing_is_left_to_start() {
+fn a_paused_run_completes_if_no_steps_remain() {
     paused(given(&[step("a")]).driven())
         .when_succeeded("a")
         .when_woken(1)
@@ -241,7 +241,7 @@ fn a_run_ends_though_it_is_paused_when_nothing_is_left_to_start() {
 }
 
 #[test]
-fn a_retry_that_came_due_in_a_pause_starts_when_it_is_lifted() {
+fn a_retry_that_became_due_during_a_pause_starts_on_resume() {
     let world = paused(given(&[tried("a", 2)]).driven().when_failed("a"))
         .at(HOUR)
         .when_timer(1)
@@ -250,7 +250,7 @@ fn a_retry_that_came_due_in_a_pause_starts_when_it_is_lifted() {
 }
 
 #[test]
-fn votes_are_taken_in_a_pause_and_acted_on_after_it() {
+fn votes_are_accepted_during_a_pause_and_applied_on_resume() {
     let world = paused(given(&[step("a")]).says("a", assist()).driven())
         .when_approved("a", "ann")
         .then(["a approved by ann"])
@@ -263,7 +263,7 @@ fn votes_are_taken_in_a_pause_and_acted_on_after_it() {
 }
 
 #[test]
-fn a_cancel_acts_in_a_pause() {
+fn a_paused_run_can_be_cancelled() {
     paused(given(&[step("a")]).driven())
         .when(Input::Cancel("sam"))
         .when(failed("a", 1))
@@ -273,7 +273,7 @@ fn a_cancel_acts_in_a_pause() {
 }
 
 #[test]
-fn pausing_twice_and_resuming_what_runs_are_illegal() {
+fn pausing_twice_and_resuming_an_unpaused_run_are_illegal() {
     let once = paused(given(&[step("a")]).driven());
     assert!(matches!(paused(once).state, Execution::Corrupt(_)));
     assert!(matches!(
@@ -283,7 +283,7 @@ fn pausing_twice_and_resuming_what_runs_are_illegal() {
 }
 
 #[test]
-fn a_run_that_was_done_before_the_deadline_is_completed_by_who_wakes_after_it() {
+fn a_run_done_before_the_deadline_completes_even_if_processed_after_it() {
     with_deadline(&[step("a")])
         .driven()
         .when_succeeded("a")

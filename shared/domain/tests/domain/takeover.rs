@@ -1,4 +1,4 @@
-//! Ownership of attempts: which process may dispatch, and which takes over from another.
+//! Tests for the ownership of attempts: which process may dispatch one, and when another takes over.
 
 use contracts::event::Event;
 use domain::execution::StepState;
@@ -8,7 +8,7 @@ use super::kit::{
 };
 
 #[test]
-fn a_delivery_to_the_process_that_drives_changes_nothing() {
+fn a_redelivery_to_the_owning_process_changes_nothing() {
     given(&[step("a"), step("b")])
         .driven()
         .when_delivered(1, "a")
@@ -18,7 +18,7 @@ fn a_delivery_to_the_process_that_drives_changes_nothing() {
 }
 
 #[test]
-fn a_first_delivery_of_a_wake_up_takes_over_what_another_incarnation_left_under_it() {
+fn a_wake_up_takes_over_the_attempts_that_another_process_started_for_it() {
     let world = given(&[step("a"), step("b")])
         .driven()
         .at(SECOND)
@@ -38,7 +38,7 @@ fn a_first_delivery_of_a_wake_up_takes_over_what_another_incarnation_left_under_
 }
 
 #[test]
-fn a_process_takes_over_its_own_attempts_that_it_lost_sight_of_whatever_woke_it() {
+fn a_process_takes_over_its_own_lost_attempts_on_any_wake_up() {
     let world = given(&[step("a"), step("b")]).driven().forgetting();
     let said: Vec<String> = world
         .drive(process(1), world.last_event())
@@ -49,7 +49,7 @@ fn a_process_takes_over_its_own_attempts_that_it_lost_sight_of_whatever_woke_it(
 }
 
 #[test]
-fn another_wake_up_gives_no_right_to_take_over() {
+fn an_unrelated_wake_up_does_not_allow_a_takeover() {
     given(&[step("a"), after("b", &["a"])])
         .driven()
         .when_timer(2)
@@ -59,7 +59,7 @@ fn another_wake_up_gives_no_right_to_take_over() {
 }
 
 #[test]
-fn only_what_stands_under_the_wake_up_is_taken_over() {
+fn only_attempts_started_by_the_same_wake_up_are_taken_over() {
     let world = given(&[step("a"), step("b"), after("c", &["a"])])
         .driven()
         .when_succeeded("a")
@@ -73,7 +73,7 @@ fn only_what_stands_under_the_wake_up_is_taken_over() {
 }
 
 #[test]
-fn a_takeover_uses_the_same_key_and_is_no_retry() {
+fn a_takeover_reuses_the_idempotency_key_and_is_not_a_retry() {
     let world = given(&[tried("a", 1)])
         .driven()
         .when_delivered(2, "a")
@@ -87,7 +87,7 @@ fn a_takeover_uses_the_same_key_and_is_no_retry() {
 }
 
 #[test]
-fn after_a_takeover_the_step_may_still_be_tried_again() {
+fn a_step_can_still_be_retried_after_a_takeover() {
     given(&[tried("a", 2)])
         .driven()
         .when_delivered(2, "a")
@@ -102,7 +102,7 @@ fn after_a_takeover_the_step_may_still_be_tried_again() {
 }
 
 #[test]
-fn a_takeover_after_the_time_out_is_a_failure_of_unknown_outcome_first() {
+fn a_takeover_after_the_timeout_first_records_an_unknown_outcome() {
     let world = given(&[tried("a", 2)])
         .driven()
         .at(30 * SECOND)
@@ -121,7 +121,7 @@ fn a_takeover_after_the_time_out_is_a_failure_of_unknown_outcome_first() {
 }
 
 #[test]
-fn a_takeover_after_the_time_out_with_no_tries_left_ends_the_run() {
+fn a_takeover_after_the_timeout_fails_the_run_if_no_attempts_remain() {
     given(&[step("a")])
         .driven()
         .at(30 * SECOND)
@@ -132,7 +132,7 @@ fn a_takeover_after_the_time_out_with_no_tries_left_ends_the_run() {
 }
 
 #[test]
-fn who_is_not_given_the_wake_up_ends_an_attempt_once_its_timer_has_come() {
+fn any_process_fails_an_attempt_once_its_timer_fires() {
     given(&[tried("a", 2)])
         .driven()
         .at(HOUR)
@@ -146,7 +146,7 @@ fn who_is_not_given_the_wake_up_ends_an_attempt_once_its_timer_has_come() {
 }
 
 #[test]
-fn the_timer_of_an_attempt_never_gives_the_right_to_start_it_anew() {
+fn an_attempt_timer_never_allows_a_takeover() {
     given(&[tried("a", 2)])
         .driven()
         .overdue()
@@ -159,7 +159,7 @@ fn the_timer_of_an_attempt_never_gives_the_right_to_start_it_anew() {
 }
 
 #[test]
-fn while_the_run_stops_the_timer_of_an_attempt_ends_it_too() {
+fn an_attempt_timer_also_fails_the_attempt_while_stopping() {
     given(&[step("a"), step("b")])
         .driven()
         .when_failed("b")
@@ -172,7 +172,7 @@ fn while_the_run_stops_the_timer_of_an_attempt_ends_it_too() {
 }
 
 #[test]
-fn a_time_out_that_ends_the_run_starts_no_sibling() {
+fn a_timeout_that_fails_the_run_starts_no_other_steps() {
     given(&[step("a"), step("b"), after("c", &["b"])])
         .driven()
         .when_succeeded("b")
@@ -182,7 +182,7 @@ fn a_time_out_that_ends_the_run_starts_no_sibling() {
 }
 
 #[test]
-fn a_takeover_has_a_time_of_its_own() {
+fn a_takeover_gets_a_new_timeout() {
     let world = given(&[step("a")])
         .driven()
         .at(20 * SECOND)
@@ -198,7 +198,7 @@ fn a_takeover_has_a_time_of_its_own() {
 }
 
 #[test]
-fn the_process_that_was_taken_over_may_still_bring_the_success() {
+fn the_previous_owner_can_still_report_a_success() {
     given(&[step("a"), after("b", &["a"])])
         .driven()
         .when_delivered(2, "a")
@@ -210,7 +210,7 @@ fn the_process_that_was_taken_over_may_still_bring_the_success() {
 }
 
 #[test]
-fn a_wait_is_nobodys_and_is_not_taken_over() {
+fn a_wait_has_no_owner_and_is_not_taken_over() {
     given(&[wait("a", HOUR)])
         .driven()
         .when_delivered(2, "a")
@@ -218,8 +218,8 @@ fn a_wait_is_nobodys_and_is_not_taken_over() {
 }
 
 #[test]
-fn what_may_not_start_any_more_may_still_be_taken_over() {
-    // The effect may have happened, and only the end of the attempt can show it.
+fn a_step_that_could_no_longer_start_can_still_be_taken_over() {
+    // The step may have taken effect, and only finishing the attempt can reveal that.
     given(&[step("a")])
         .driven()
         .catalogue(|shop| {

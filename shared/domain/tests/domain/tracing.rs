@@ -1,4 +1,4 @@
-//! The content of a trace, and the parts that are hidden from readers who may not see payloads.
+//! Tests for the content of a trace, and for what is hidden from readers without access to payloads.
 
 use std::collections::BTreeSet;
 
@@ -18,9 +18,8 @@ use serde_json::Value;
 
 use super::kit::{at, execution_id, given, samples::sample, step};
 
-/// Members that are shown although they are texts: words of policies and of the code, and names
-/// that services and planners give themselves. None is written by a person who asks, votes or is
-/// mentioned.
+/// String fields that are shown anyway: text from policies and from the code, and the names that services and
+/// planners report. None of them is written by a requester, an approver or a person who is mentioned.
 const WORDS: [&str; 16] = [
     "about",
     "approval",
@@ -40,7 +39,7 @@ const WORDS: [&str; 16] = [
     "channelKey",
 ];
 
-/// Members about people, which show only who they are.
+/// Fields that refer to people and show only their identity.
 const PEOPLE: [&str; 2] = ["by", "actor"];
 
 fn recorded(event: Event) -> Recorded {
@@ -52,8 +51,7 @@ fn recorded(event: Event) -> Recorded {
     sealed.unwrap().1
 }
 
-/// Returns whether a schema describes only ids, instants, digests, numbers and closed sets of
-/// words.
+/// Returns whether a schema allows only IDs, timestamps, digests, numbers and enumerations.
 fn is_closed(root: &Value, schema: &Value) -> bool {
     if let Some(reference) = schema.get("$ref").and_then(Value::as_str) {
         return is_closed(
@@ -80,9 +78,9 @@ fn is_closed(root: &Value, schema: &Value) -> bool {
     items && (!is_text || named.iter().any(|name| of(name).is_some()))
 }
 
-/// Every member that any event shows without the grant is closed, or named above.
+/// Every field that an event shows without the grant must have a closed schema or be listed above.
 #[test]
-fn without_the_grant_nothing_is_shown_that_a_person_wrote() {
+fn masked_events_contain_no_user_written_text() {
     let world = given(&[step("a")]);
     let mut open = Vec::new();
     for name in EventName::ALL {
@@ -113,7 +111,7 @@ fn without_the_grant_nothing_is_shown_that_a_person_wrote() {
         for member in hidden {
             assert!(!shown.contains_key(member), "{name}: {member}");
         }
-        // The trace must show the same.
+        // The trace must show the same fields.
         let told = &entries(std::slice::from_ref(&recorded), Payloads::Masked)[0];
         assert_eq!(told.payload, None, "{name}");
         assert_eq!(told.stage, Stage::of(name), "{name}");
@@ -130,9 +128,9 @@ fn without_the_grant_nothing_is_shown_that_a_person_wrote() {
     assert!(open.is_empty(), "{open:#?}");
 }
 
-/// Readers who know the specification of `sequence`, but not our log, compare it as a text.
+/// Consumers that follow the CloudEvents specification compare `sequence` as a string.
 #[test]
-fn a_later_sequence_is_greater_as_a_text() {
+fn sequences_sort_correctly_as_strings() {
     let world = given(&[step("a")]);
     let sequences = [9, 10, 1_000_000, u64::MAX].map(|sequence| {
         let position = Position {
@@ -145,9 +143,9 @@ fn a_later_sequence_is_greater_as_a_text() {
     assert!(sequences.is_sorted(), "{sequences:?}");
 }
 
-/// The status of each entry is that of the fold up to its event.
+/// The status of each entry is the result of folding the history up to its event.
 #[test]
-fn each_entry_says_how_the_execution_stood_after_it() {
+fn each_trace_entry_has_the_status_after_its_event() {
     let world = given(&[step("a")])
         .driven()
         .when_succeeded("a")

@@ -1,5 +1,5 @@
-//! What a run that fails or is cancelled takes back: in which order, with whose consent, and what is said
-//! of what stays done.
+//! Tests for compensation after a run fails or is cancelled: its order, its approvals, and how uncompensated steps
+//! are reported.
 
 use contracts::{events::planner::PlanSource, operations::execution::WaitingFor, plan::Status};
 use domain::{
@@ -15,7 +15,7 @@ use super::kit::{
     who, workspace,
 };
 
-/// A step that `ops/act` undoes.
+/// A step that is compensated by `ops/act`.
 fn undone(id: &str, needs: &[&str]) -> Value {
     let mut step = after(id, needs);
     step["compensate"] = json!({ "uses": "ops/act", "retry": { "maxAttempts": 1 } });
@@ -33,7 +33,7 @@ fn status(world: &World, id: &str) -> String {
     step.status.as_str().to_owned()
 }
 
-/// `a` and `b` are done, and `c` has failed.
+/// `a` and `b` have completed, and `c` has failed.
 fn failed() -> World {
     given(&[undone("a", &[]), undone("b", &["a"]), after("c", &["b"])])
         .driven()
@@ -44,7 +44,7 @@ fn failed() -> World {
         .when_failed("c")
 }
 
-/// The number of events that follow when somebody asks for a retry.
+/// Returns the number of events that a retry request produces.
 fn retry(world: &World) -> Result<usize, &'static str> {
     let known = world.known();
     let (run, now) = (known.run_id().unwrap(), at(world.now));
@@ -53,7 +53,7 @@ fn retry(world: &World) -> Result<usize, &'static str> {
 }
 
 #[test]
-fn what_was_done_last_is_undone_first() {
+fn steps_are_compensated_in_reverse_order_of_completion() {
     let world = failed()
         .when_woken(1)
         .then(["b-undo started #1"])
@@ -76,7 +76,7 @@ fn what_was_done_last_is_undone_first() {
 }
 
 #[test]
-fn a_run_that_succeeds_undoes_nothing() {
+fn a_successful_run_compensates_nothing() {
     let world = given(&[undone("a", &[])])
         .driven()
         .then(["run 1 started", "a started #1"])
@@ -87,7 +87,7 @@ fn a_run_that_succeeds_undoes_nothing() {
 }
 
 #[test]
-fn a_run_that_did_nothing_may_be_retried() {
+fn a_run_with_no_effects_can_be_retried() {
     let world = given(&[undone("a", &[])])
         .driven()
         .when_failed("a")
@@ -97,7 +97,7 @@ fn a_run_that_did_nothing_may_be_retried() {
 }
 
 #[test]
-fn a_cancelled_run_undoes_what_was_done_once_nothing_else_is_under_way() {
+fn a_cancelled_run_compensates_once_no_steps_are_running() {
     given(&[undone("a", &[]), undone("b", &[])])
         .driven()
         .when_succeeded("a")
@@ -110,7 +110,7 @@ fn a_cancelled_run_undoes_what_was_done_once_nothing_else_is_under_way() {
 }
 
 #[test]
-fn an_end_that_needs_no_other_undoes_too() {
+fn compensation_starts_immediately_if_no_result_is_outstanding() {
     let mut late = wait("b", DAY);
     late["needs"] = json!(["a"]);
     given(&[undone("a", &[]), late])
@@ -121,7 +121,7 @@ fn an_end_that_needs_no_other_undoes_too() {
         .when(Input::Cancel("sam"))
         .when_woken(1)
         .then(["b failed #1: CANCELLED", "a-undo started #1"]);
-    // The run itself decides to stop, with nothing under way.
+    // The executor itself stops the run, and no step is running.
     given(&[undone("a", &[]), after("b", &["a"])])
         .says("b", assist())
         .driven()
@@ -134,7 +134,7 @@ fn an_end_that_needs_no_other_undoes_too() {
 }
 
 #[test]
-fn an_undoing_that_fails_leaves_the_others_to_be_undone() {
+fn a_failed_compensation_does_not_prevent_the_others() {
     let world = failed()
         .when_woken(1)
         .when_failed("b-undo")
@@ -151,7 +151,7 @@ fn an_undoing_that_fails_leaves_the_others_to_be_undone() {
 }
 
 #[test]
-fn an_undoing_is_tried_again() {
+fn a_compensation_is_retried() {
     let mut a = undone("a", &[]);
     a["compensate"]["retry"] = tried("x", 3)["retry"].clone();
     let world = given(&[a, after("b", &["a"])])
@@ -172,7 +172,7 @@ fn an_undoing_is_tried_again() {
 }
 
 #[test]
-fn people_vote_on_an_undoing_while_the_run_stops() {
+fn a_compensation_can_be_voted_on_while_the_run_is_stopping() {
     let asked = || {
         let world = given(&[undone("a", &[]), undone("b", &["a"]), after("c", &["b"])])
             .says("b-undo", assist())
@@ -212,7 +212,7 @@ fn people_vote_on_an_undoing_while_the_run_stops() {
 }
 
 #[test]
-fn nobody_undoes_unasked_what_may_not_have_been_done() {
+fn compensating_an_unknown_outcome_requires_approval() {
     let lost = Outcome::Failed(domain::execution::ending::Failure::timed_out());
     let world = given(&[undone("a", &[])])
         .driven()
@@ -237,7 +237,7 @@ fn nobody_undoes_unasked_what_may_not_have_been_done() {
 }
 
 #[test]
-fn an_undoing_is_judged_with_its_inputs_while_the_run_stops() {
+fn a_compensation_is_evaluated_with_its_inputs_while_the_run_is_stopping() {
     let mut a = undone("a", &[]);
     a["compensate"]["with"] = json!({
         "id": { "$from": "/steps/a/output/id" },
@@ -271,7 +271,7 @@ fn an_undoing_is_judged_with_its_inputs_while_the_run_stops() {
 }
 
 #[test]
-fn a_hold_keeps_an_undoing_back_and_a_pause_does_not() {
+fn a_hold_delays_compensation_but_a_pause_does_not() {
     let held = failed()
         .catalogue(|shop| shop.hold("all"))
         .when_woken(1)
@@ -291,7 +291,7 @@ fn a_hold_keeps_an_undoing_back_and_a_pause_does_not() {
         .then(["a-undo started #1"]);
 }
 
-/// The steps that undo others: what they undo, and what they are given.
+/// Returns the compensation steps, each with the step that it reverses and its inputs.
 fn planned(steps: &[Value]) -> String {
     let draft = draft(steps);
     let source = Source::Draft {
@@ -316,7 +316,7 @@ fn check(steps: &[Value], expected: &Expect) {
 }
 
 #[test]
-fn each_item_of_a_list_is_undone_by_itself() {
+fn each_list_item_is_compensated_separately() {
     let mut refunds = undone("refund", &[]);
     refunds["forEach"] = json!([{ "order": "A-1" }, { "order": "A-2" }]);
     refunds["compensate"]["with"] = json!({
@@ -333,7 +333,7 @@ fn each_item_of_a_list_is_undone_by_itself() {
 }
 
 #[test]
-fn an_undoing_takes_only_what_is_there_by_then() {
+fn a_compensation_can_only_use_outputs_that_are_available_by_then() {
     let mut b = undone("b", &["a"]);
     b["compensate"]["with"] = json!({
         "a": { "$from": "/steps/a/output/id" },
@@ -352,7 +352,7 @@ fn an_undoing_takes_only_what_is_there_by_then() {
 }
 
 #[test]
-fn nobody_waits_for_an_undoing() {
+fn steps_cannot_depend_on_a_compensation() {
     let mut taking = after("b", &["a-undo"]);
     taking["when"] = json!("steps[\"a-undo\"].output == 1");
     taking["with"] = json!({ "x": { "$from": "/steps/a-undo/output/x" } });
@@ -366,7 +366,7 @@ fn nobody_waits_for_an_undoing() {
 }
 
 #[test]
-fn what_undoes_a_step_is_checked_like_a_step() {
+fn a_compensation_is_validated_like_a_step() {
     let with = |compensate: Value| {
         let mut step = step("a");
         step["compensate"] = compensate;

@@ -1,4 +1,4 @@
-//! Inputs that say what people mean: texts with values in them, plain data, and defaults.
+//! Tests for input values: string templates, literals and defaults.
 
 use contracts::{events::planner::PlanSource, plan::Finding};
 use domain::{
@@ -18,7 +18,7 @@ fn taking(with: &Value) -> Value {
     taker
 }
 
-/// The inputs of a step with `with` as its worker gets them, after a step `a` with this output.
+/// Returns the inputs that the worker receives for `with`, after step `a` has completed with this output.
 fn inputs(with: &Value, output: &Value) -> Result<Value, String> {
     let ended = Outcome::completed(output.clone());
     let world = given(&[step("a"), taking(with)])
@@ -66,7 +66,7 @@ fn refused(with: &Value, expected: &Expect) {
 }
 
 #[test]
-fn a_text_takes_values_of_outputs() {
+fn a_template_interpolates_output_values() {
     check(
         &json!({ "body": { "$text": "Dear {{/steps/a/output/name}}, {{ /steps/a/output/sum }} is {{/steps/a/output/paid}}." } }),
         &json!({ "name": "{{Ann}}", "sum": 12_345_678_901_234_567_u64, "paid": true }),
@@ -80,7 +80,7 @@ fn a_text_takes_values_of_outputs() {
 }
 
 #[test]
-fn braces_are_doubled_to_stand_as_they_are() {
+fn braces_are_escaped_by_doubling() {
     check(
         &json!({ "x": { "$text": "{{{{ {{{/steps/a/output}}} {{{{/steps/a/output}} { }}" } }),
         &json!(7),
@@ -94,11 +94,14 @@ fn braces_are_doubled_to_stand_as_they_are() {
 }
 
 #[test]
-fn a_text_takes_no_list_no_object_and_no_null() {
+fn a_template_rejects_lists_objects_and_null() {
     let text = json!({ "x": { "$text": "{{/steps/a/output/value}}" } });
     for value in [json!([1]), json!({ "a": 1 }), json!(null)] {
         let why = inputs(&text, &json!({ "value": value })).unwrap_err();
-        assert!(why.contains("a text takes only texts, numbers"), "{why}");
+        assert!(
+            why.contains("`$text` accepts only strings, numbers"),
+            "{why}"
+        );
     }
     check(
         &text,
@@ -110,7 +113,7 @@ fn a_text_takes_no_list_no_object_and_no_null() {
 }
 
 #[test]
-fn a_default_stands_for_what_is_absent() {
+fn a_default_replaces_a_missing_value() {
     let with = json!({
         "note": { "$from": "/steps/a/output/note", "default": null },
         "text": { "$text": "{{/steps/a/output/name|customer}}{{/steps/a/output/more|}}" },
@@ -128,14 +131,14 @@ fn a_default_stands_for_what_is_absent() {
 }
 
 #[test]
-fn a_default_waits_for_the_step() {
+fn a_default_applies_only_after_the_step_has_finished() {
     let with = json!({ "$from": "/steps/a/output", "default": 1 });
     assert!(resolve(&with, |_| None).is_err());
     assert_eq!(resolve(&with, |_| Some(Given::Nothing)), Ok(json!(1)));
 }
 
 #[test]
-fn plain_data_stay_as_they_are() {
+fn literals_are_passed_through_unchanged() {
     let filter = json!({ "$gte": 21, "$from": "/steps/a/output", "deep": [{ "$text": "{{x}}" }] });
     check(
         &json!({ "filter": { "$literal": filter }, "x": { "$from": "/steps/a/output" } }),
@@ -152,7 +155,7 @@ fn plain_data_stay_as_they_are() {
 }
 
 #[test]
-fn a_plan_has_the_shortest_form_of_its_inputs() {
+fn a_plan_stores_inputs_in_their_simplest_form() {
     let with = json!({ "a": { "$literal": { "b": [1] } }, "c": { "$text": "{{{{d" } });
     let world = given(&[taking(&with)]).planned();
     let planned = &world.known().compiled().unwrap().plan.steps[0];
@@ -160,7 +163,7 @@ fn a_plan_has_the_shortest_form_of_its_inputs() {
 }
 
 #[test]
-fn faults_of_texts_plain_data_and_defaults_are_told() {
+fn errors_in_templates_literals_and_defaults_are_reported() {
     refused(
         &json!({
             "a": { "$text": "{{/steps/a/output/lines}}" },
@@ -191,7 +194,7 @@ fn faults_of_texts_plain_data_and_defaults_are_told() {
 }
 
 #[test]
-fn inputs_are_checked_as_far_as_they_are_known() {
+fn inputs_are_validated_as_far_as_they_are_known() {
     let refund = |with: Value| {
         let step = json!({ "id": "b", "uses": "ops/refund", "with": with });
         let draft = draft(&[
@@ -222,9 +225,9 @@ fn inputs_are_checked_as_far_as_they_are_known() {
     );
 }
 
-/// Replay derives an old refusal again, word by word.
+/// Replay must derive the same findings for an old rejection.
 #[test]
-fn drafts_that_older_rules_refused_are_refused_by_them_for_the_same_reasons() {
+fn older_rules_reject_the_same_drafts_for_the_same_reasons() {
     let with = json!({
         "a": { "$text": "hello" },
         "b": { "$literal": 1 },
@@ -235,9 +238,9 @@ fn drafts_that_older_rules_refused_are_refused_by_them_for_the_same_reasons() {
     assert_eq!(
         found,
         [
-            "`$text` is unknown: use `$from`, `$param` or `$secret`",
-            "`$literal` takes a text",
-            "a binding stands alone: `$from` has other members beside it",
+            "unknown binding `$text`: use `$from`, `$param` or `$secret`",
+            "`$literal` must be a string",
+            "`$from` cannot be combined with other fields in the same object",
         ]
     );
     assert!(findings(Rules::NEWEST, &with).is_empty());
@@ -257,7 +260,7 @@ fn with_playbook(with: &Value) -> Shop {
     shop
 }
 
-/// The inputs in the plan of a playbook, or its faults.
+/// Returns the inputs in the playbook's plan, or its findings.
 fn filled(with: &Value, params: &Value) -> Result<Value, Vec<String>> {
     let mut submission = submission(None);
     submission.metadata = json!({ "playbook": "greet", "params": params })
@@ -278,7 +281,7 @@ fn filled(with: &Value, params: &Value) -> Result<Value, Vec<String>> {
 }
 
 #[test]
-fn parameters_stand_in_texts_and_have_defaults() {
+fn parameters_can_be_interpolated_and_have_defaults() {
     let with = json!({
         "text": { "$text": "Dear {{/params/name}}{{/params/title|}}" },
         "loud": { "$param": "/tone/loud" },
@@ -306,9 +309,9 @@ fn parameters_stand_in_texts_and_have_defaults() {
 }
 
 proptest! {
-    /// Whatever a caller writes stays text, also where a text takes an output after it.
+    /// A caller's value is always literal text, even if the template interpolates an output next to it.
     #[test]
-    fn a_parameter_names_no_output(name in "[{}a/|]{0,12}") {
+    fn a_parameter_cannot_inject_an_output_reference(name in "[{}a/|]{0,12}") {
         let with = json!({ "x": { "$text": "{{/params/name}}{{/steps/a/output}}{{/params/name}}{" } });
         let planned = filled(&with, &json!({ "name": name })).unwrap();
         let given = resolve(&planned, |_| Some(Given::Output(&Value::Bool(true))));

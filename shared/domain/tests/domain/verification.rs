@@ -1,4 +1,4 @@
-//! The verifier: verdicts on plans, and the rejection that follows a blocked one.
+//! Tests for the verifier: verdicts on plans, and the rejection of blocked plans.
 
 use contracts::{event::Event, plan::Status};
 use domain::execution::verification::{Question, question};
@@ -6,7 +6,7 @@ use domain::execution::verification::{Question, question};
 use super::kit::{Input, assist, blocked, bound, given, policy, step};
 
 #[test]
-fn a_compiled_plan_is_judged() {
+fn a_compiled_plan_is_evaluated() {
     given(&[step("a")])
         .planned()
         .when(Input::Verifier)
@@ -17,7 +17,7 @@ fn a_compiled_plan_is_judged() {
 }
 
 #[test]
-fn the_strictest_step_is_the_verdict_of_the_plan() {
+fn the_plan_verdict_is_the_strictest_step_verdict() {
     given(&[step("a"), step("b")])
         .says("b", assist())
         .planned()
@@ -26,7 +26,7 @@ fn the_strictest_step_is_the_verdict_of_the_plan() {
 }
 
 #[test]
-fn a_blocked_plan_is_rejected_straight_after_its_verdict() {
+fn a_blocked_plan_is_rejected_immediately_after_its_verdict() {
     given(&[step("a"), step("b")])
         .says("b", blocked())
         .planned()
@@ -38,7 +38,7 @@ fn a_blocked_plan_is_rejected_straight_after_its_verdict() {
 }
 
 #[test]
-fn a_verdict_without_its_rejection_is_gone_on_from() {
+fn a_blocked_verdict_without_its_rejection_is_completed_later() {
     let mut world = given(&[step("a")]).says("a", blocked()).planned();
     let events = world.decide(&Input::Verifier).unwrap();
     let first = events.into_iter().next().unwrap();
@@ -67,12 +67,12 @@ fn without_a_policy_everything_is_blocked() {
 }
 
 #[test]
-fn nothing_is_asked_before_there_is_a_plan() {
+fn nothing_is_evaluated_before_there_is_a_plan() {
     given(&[step("a")]).when(Input::Verifier).then_nothing();
 }
 
 #[test]
-fn nothing_is_judged_after_a_cancel() {
+fn nothing_is_evaluated_after_cancellation() {
     given(&[step("a")])
         .planned()
         .when(Input::Cancel("sam"))
@@ -83,7 +83,7 @@ fn nothing_is_judged_after_a_cancel() {
 }
 
 #[test]
-fn a_verdict_names_its_policy_and_its_facts() {
+fn a_verdict_records_its_policy_and_facts() {
     let world = given(&[step("a")]).judged();
     let Some(Event::PlanVerified(verified)) = world.log.last().map(|last| &last.event) else {
         panic!("{:?}", world.log.last());
@@ -97,7 +97,7 @@ fn a_verdict_names_its_policy_and_its_facts() {
 }
 
 #[test]
-fn a_rejection_says_which_step_and_why() {
+fn a_rejection_identifies_the_step_and_the_reason() {
     let world = given(&[step("a"), step("b")]).says("b", blocked()).judged();
     let Some(Event::PlanRejected(rejected)) = world.log.last().map(|last| &last.event) else {
         panic!("{:?}", world.log.last());
@@ -108,8 +108,8 @@ fn a_rejection_says_which_step_and_why() {
 }
 
 #[test]
-fn proposals_are_asked_in_their_order() {
-    // `z` is done first, so `x` is proposed before `b`, which stands before it in the plan.
+fn proposals_are_evaluated_in_the_order_they_were_made() {
+    // `z` completes first, so `x` is proposed before `b`, although `b` comes first in the plan.
     let world = given(&[step("a"), bound("b", "a"), bound("x", "z"), step("z")])
         .driven()
         .when_succeeded("z")

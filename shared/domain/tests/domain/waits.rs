@@ -1,4 +1,4 @@
-//! The instants that a state waits for, and timers that come early, late and again.
+//! Tests for the timers that each state needs, and for timers that fire early, late or twice.
 
 use contracts::plan::Start;
 use domain::execution::waits::{self, Left};
@@ -8,7 +8,7 @@ use super::kit::{
     step, submission, submitted, tried, wait,
 };
 
-/// Checks the awaited instants, in milliseconds since the beginning.
+/// Checks the timers' due times, in milliseconds since the start of the test.
 #[track_caller]
 fn waits_for<const N: usize>(world: &World, expected: [(&str, i64); N]) {
     let waits: Vec<(String, i64)> = world
@@ -21,11 +21,11 @@ fn waits_for<const N: usize>(world: &World, expected: [(&str, i64); N]) {
 }
 
 #[test]
-fn what_is_in_flight_has_its_process_and_no_timer() {
+fn a_running_step_needs_no_timer_in_its_own_process() {
     waits_for(&given(&[step("a")]).driven(), []);
 }
 
-/// Checks the attempts that a process leaves to others, and the timers it arms for them.
+/// Checks the attempts that a process leaves to other processes, and the timers that it sets for them.
 #[track_caller]
 fn leaves<const N: usize>(world: &World, number: u128, expected: [(&str, i64, u64); N]) {
     let left = waits::left_to_others(&world.state, process(number));
@@ -42,7 +42,7 @@ fn leaves<const N: usize>(world: &World, number: u128, expected: [(&str, i64, u6
 }
 
 #[test]
-fn what_another_process_is_at_work_on_has_a_timer_of_its_whole_time() {
+fn an_attempt_of_another_process_gets_a_timer_for_its_full_timeout() {
     let world = given(&[step("a"), wait("b", HOUR), after("c", &["a"])])
         .at(SECOND)
         .driven();
@@ -57,7 +57,7 @@ fn what_another_process_is_at_work_on_has_a_timer_of_its_whole_time() {
 }
 
 #[test]
-fn a_manual_start_is_waited_for_and_then_no_more() {
+fn the_start_timer_lasts_until_the_manual_start() {
     let mut submission = submission(Some(draft(&[step("a")])));
     submission.start = Start::Manual;
     let world = submitted(submission).judged();
@@ -66,7 +66,7 @@ fn a_manual_start_is_waited_for_and_then_no_more() {
 }
 
 #[test]
-fn every_open_block_is_waited_for() {
+fn every_open_block_has_a_timer() {
     let world = given(&[step("a"), step("b"), step("c")])
         .says("a", assist())
         .driven()
@@ -76,7 +76,7 @@ fn every_open_block_is_waited_for() {
 }
 
 #[test]
-fn the_deadline_is_waited_for_until_the_end() {
+fn the_deadline_timer_lasts_until_the_execution_finishes() {
     let mut submission = submission(Some(draft(&[step("a")])));
     submission.deadline_at = Some(at(MINUTE));
     let world = submitted(submission);
@@ -89,7 +89,7 @@ fn the_deadline_is_waited_for_until_the_end() {
 }
 
 #[test]
-fn a_timer_that_fires_early_decides_nothing_and_is_armed_again() {
+fn a_timer_that_fires_early_has_no_effect_and_is_set_again() {
     let world = given(&[wait("a", HOUR)]).driven();
     waits_for(&world, [("elapsed-a", HOUR)]);
     let world = world.at(HOUR - 1).when_timer(1).then_nothing();
@@ -101,7 +101,7 @@ fn a_timer_that_fires_early_decides_nothing_and_is_armed_again() {
 }
 
 #[test]
-fn a_timer_that_comes_again_decides_nothing() {
+fn a_redelivered_timer_has_no_effect() {
     given(&[wait("a", HOUR), step("b")])
         .driven()
         .at(HOUR)
@@ -112,8 +112,8 @@ fn a_timer_that_comes_again_decides_nothing() {
 }
 
 #[test]
-fn a_timer_for_an_older_instant_decides_nothing() {
-    // The approval timer of a block that people have passed.
+fn a_stale_timer_has_no_effect() {
+    // The expiry timer of a block that has already been approved.
     given(&[step("a")])
         .says("a", assist())
         .driven()
@@ -125,17 +125,17 @@ fn a_timer_for_an_older_instant_decides_nothing() {
 }
 
 #[test]
-fn a_retry_is_waited_for_but_in_a_pause() {
+fn a_retry_has_a_timer_except_during_a_pause() {
     let world = given(&[tried("a", 2)]).driven().when_failed("a");
     let [due] = world.waits().try_into().unwrap();
     assert_eq!(due.kind.key(), "retry-a");
     assert!(due.due > at(0) && due.due <= at(SECOND));
-    // The end of a pause is an event, which is a wake-up of its own.
+    // Resuming records an event, which itself wakes the executor.
     waits_for(&paused(world), []);
 }
 
 #[test]
-fn the_soonest_stands_first() {
+fn timers_are_sorted_by_due_time() {
     let mut submission = submission(Some(draft(&[
         step("a"),
         wait("b", 30 * MINUTE),
@@ -155,7 +155,7 @@ fn the_soonest_stands_first() {
 }
 
 #[test]
-fn what_stops_waits_for_nothing_but_ends() {
+fn a_stopping_execution_has_no_timers() {
     let world = given(&[step("a"), step("b")])
         .says("a", assist())
         .driven()
