@@ -1,4 +1,4 @@
-//! Pages of other origins, as a browser lets them call.
+//! Cross-origin requests from browsers (CORS).
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -13,7 +13,7 @@ use tower::ServiceExt as _;
 
 const DASHBOARD: &str = "https://dashboard.example.com";
 
-/// The headers of the answer to a request that a browser sends for a page of this origin.
+/// Returns the response headers for a request that a browser sends from a page with this origin.
 async fn asked(method: &str, origin: &str) -> HeaderMap {
     let origins = format!("{DASHBOARD}, http://localhost:3000/");
     let layer = Origins::parse(&origins).unwrap().layer().unwrap();
@@ -29,7 +29,7 @@ async fn asked(method: &str, origin: &str) -> HeaderMap {
 }
 
 #[tokio::test]
-async fn a_page_that_is_named_may_send_a_token_and_no_cookie() {
+async fn an_allowed_origin_may_send_a_token_but_not_cookies() {
     for origin in [DASHBOARD, "http://localhost:3000"] {
         for method in ["OPTIONS", "POST"] {
             let headers = asked(method, origin).await;
@@ -44,7 +44,7 @@ async fn a_page_that_is_named_may_send_a_token_and_no_cookie() {
 }
 
 #[tokio::test]
-async fn no_other_page_may_call() {
+async fn other_origins_are_not_allowed() {
     for origin in [
         "https://example.com",
         "http://dashboard.example.com",
@@ -58,7 +58,7 @@ async fn no_other_page_may_call() {
 }
 
 #[test]
-fn only_origins_can_be_named() {
+fn only_exact_origins_can_be_configured() {
     for text in [
         "*",
         "https://*.example.com",

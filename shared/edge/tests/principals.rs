@@ -16,7 +16,7 @@ fn refused(text: &str, expected: &str) {
 }
 
 #[test]
-fn grants_of_the_registry_and_of_ones_own_are_given() {
+fn built_in_and_custom_grants_are_accepted() {
     let own = ["team.finance", "team.read", "approve.refunds", "finance"];
     for text in Grant::ALL.map(Grant::as_str).into_iter().chain(own) {
         assert_eq!(text.parse::<GivenGrant>().unwrap().as_str(), text);
@@ -24,19 +24,22 @@ fn grants_of_the_registry_and_of_ones_own_are_given() {
 }
 
 #[test]
-fn what_could_be_taken_for_one_of_the_registry_is_refused() {
-    refused("excution.approve", "is `execution.approve` meant?");
-    refused("Execution.Approve", "is `execution.approve` meant?");
-    refused("skills.read", "is `skill.read` meant?");
-    refused("act.as", "is `act-as` meant?");
-    refused("execution.everything", "begin with `execution.`");
-    refused("approval.finance", "begin with `approval.`");
+fn a_grant_that_resembles_a_built_in_one_is_rejected() {
+    refused("excution.approve", "did you mean `execution.approve`?");
+    refused("Execution.Approve", "did you mean `execution.approve`?");
+    refused("skills.read", "did you mean `skill.read`?");
+    refused("act.as", "did you mean `act-as`?");
+    refused(
+        "execution.everything",
+        "the prefix `execution.` is reserved",
+    );
+    refused("approval.finance", "the prefix `approval.` is reserved");
     refused("approver", "--role approver");
-    refused("aprover", "is `approver` meant?");
+    refused("aprover", "did you mean `approver`?");
 }
 
 #[test]
-fn what_no_policy_can_name_is_refused() {
+fn a_grant_name_that_no_policy_can_refer_to_is_rejected() {
     for text in [
         "",
         "team.",
@@ -53,8 +56,8 @@ fn what_no_policy_can_name_is_refused() {
 const FINANCE: &str = r#"@id("finance") @quorum("2") @approvers("grant:team.finance, principal:eve")
 permit (principal, action == Action::"runAssisted", resource);"#;
 
-/// Checks the number of eligible voters that a lacking policy reports. People are given as (id,
-/// type, workspace, grants, end).
+/// Checks the number of eligible voters reported for a policy that has too few. Principals are given as (ID, type,
+/// workspace, grants, expiry).
 #[track_caller]
 fn check_voters(people: &[(&str, &str, &str, &[&str], Value)], expected: Option<usize>) {
     let people = people.iter().enumerate();
@@ -83,7 +86,7 @@ fn check_voters(people: &[(&str, &str, &str, &[&str], Value)], expected: Option<
 }
 
 #[test]
-fn a_policy_whose_approvers_are_too_few_is_told() {
+fn a_policy_with_too_few_approvers_is_reported() {
     let both: &[&str] = &["execution.approve", "team.finance"];
     let vote: &[&str] = &["execution.approve"];
     let ann = ("ann", "user", "demo", both, Value::Null);
@@ -94,8 +97,8 @@ fn a_policy_whose_approvers_are_too_few_is_told() {
         &[ann.clone(), ("eve", "user", "demo", vote, Value::Null)],
         None,
     );
-    // The same person twice, an agent, a person of another workspace, an expired credential, and
-    // two people with only half of the grants.
+    // The same user twice, an agent, a user in another workspace, an expired credential, and two users who each
+    // have only one of the two grants.
     let ended = json!("2020-01-01T00:00:00Z");
     check_voters(
         &[

@@ -1,4 +1,4 @@
-//! Sessions of browsers: what the cookie carries, and which requests it is enough for.
+//! Browser sessions: what the cookie contains, and which requests it can authenticate.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -27,14 +27,14 @@ fn headers(given: &[(&str, &str)]) -> HeaderMap {
     given.iter().map(header).collect()
 }
 
-/// The headers with which a browser sends back the cookie that it was given.
+/// Returns the headers with which a browser sends the cookie back.
 fn kept(cookie: &HeaderValue) -> HeaderMap {
     let (pair, _) = cookie.to_str().unwrap().split_once(';').unwrap();
     headers(&[("cookie", &format!("theme=dark; {pair}"))])
 }
 
 #[test]
-fn a_browser_sends_back_the_token_that_it_was_given() {
+fn a_token_round_trips_through_the_cookie() {
     for is_encrypted in [true, false] {
         for token in [TOKEN, "with;all,that=a \"cookie\" cannot%20hold"] {
             let cookie = cookie::of(token, is_encrypted).unwrap();
@@ -44,7 +44,7 @@ fn a_browser_sends_back_the_token_that_it_was_given() {
 }
 
 #[test]
-fn a_cookie_is_for_this_host_alone_and_for_no_script() {
+fn a_cookie_is_host_only_and_hidden_from_scripts() {
     let plain = cookie::of(TOKEN, false).unwrap();
     let wanted = format!("control-plane={TOKEN}; HttpOnly; SameSite=Strict; Path=/");
     assert_eq!(plain, wanted.as_str());
@@ -55,7 +55,7 @@ fn a_cookie_is_for_this_host_alone_and_for_no_script() {
 }
 
 #[test]
-fn a_cookie_that_another_host_could_have_set_does_not_count_beside_the_own_one() {
+fn the_host_only_cookie_takes_precedence_over_one_that_another_host_could_set() {
     let both = headers(&[("cookie", "control-plane=theirs; __Host-control-plane=own")]);
     assert_eq!(cookie::token(&both).unwrap(), "own");
     assert_eq!(cookie::token(&headers(&[("cookie", "theme=dark")])), None);
@@ -63,7 +63,7 @@ fn a_cookie_that_another_host_could_have_set_does_not_count_beside_the_own_one()
 }
 
 #[test]
-fn what_is_sealed_opens_with_its_key_and_for_its_purpose_alone() {
+fn a_sealed_value_opens_only_with_its_key_and_for_its_purpose() {
     let key = |text: &str| Seal::of(&Secret::of(text));
     let (old, new) = (
         "0123456789abcdef0123456789abcdef",
@@ -88,7 +88,7 @@ fn what_is_sealed_opens_with_its_key_and_for_its_purpose_alone() {
             "A"
         };
         changed.replace_range(at..=at, other);
-        // The last character has bits that stand for nothing, and the text is refused for them.
+        // The last character has unused bits, and changing them also invalidates the string.
         assert_eq!(opened(old, Purpose::Session, &changed), None, "{at}");
     }
     for short in [
@@ -101,7 +101,7 @@ fn what_is_sealed_opens_with_its_key_and_for_its_purpose_alone() {
     }
 }
 
-/// Checks whether a request is let through that has a session and these headers.
+/// Checks whether a request with a session cookie and these headers is allowed.
 #[track_caller]
 fn check(method: &Method, given: &[(&str, &str)], expected: bool) {
     let mut headers = headers(given);
@@ -120,13 +120,13 @@ fn check(method: &Method, given: &[(&str, &str)], expected: bool) {
 const CONSOLE: (&str, &str) = ("x-control-plane-console", "1");
 
 #[test]
-fn reading_needs_no_proof() {
+fn reads_need_no_csrf_protection() {
     check(&Method::GET, &[], true);
     check(&Method::HEAD, &[("sec-fetch-site", "none")], true);
 }
 
 #[test]
-fn a_page_of_the_console_changes_things() {
+fn writes_from_the_console_are_allowed() {
     check(&Method::POST, &[CONSOLE], true);
     check(
         &Method::POST,
@@ -143,7 +143,7 @@ fn a_page_of_the_console_changes_things() {
         &[CONSOLE, ("origin", "https://cp.example.com:443")],
         true,
     );
-    // A proxy that does not pass on the host confuses no browser.
+    // Browser requests also work behind a proxy that does not forward the host.
     let behind = ("origin", "https://public.example.com");
     check(
         &Method::POST,
@@ -153,7 +153,7 @@ fn a_page_of_the_console_changes_things() {
 }
 
 #[test]
-fn a_page_of_another_site_changes_nothing() {
+fn writes_from_other_sites_are_rejected() {
     check(&Method::POST, &[], false);
     check(&Method::DELETE, &[], false);
     check(&Method::POST, &[("x-control-plane-console", "0")], false);
@@ -173,7 +173,7 @@ fn a_page_of_another_site_changes_nothing() {
 }
 
 #[test]
-fn a_token_in_a_header_needs_no_proof() {
+fn a_bearer_token_needs_no_csrf_protection() {
     let token = ("authorization", "Bearer token");
     check(
         &Method::POST,
@@ -211,7 +211,7 @@ async fn a_code_signs_in_once() {
 }
 
 #[tokio::test]
-async fn a_token_is_passed_on_as_it_is() {
+async fn a_token_is_passed_through_unchanged() {
     let codes = Codes::default();
     for body in [
         r#"{"token":"mine"}"#,

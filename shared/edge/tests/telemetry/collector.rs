@@ -1,4 +1,4 @@
-//! A local collector with prepared answers.
+//! A local collector with scripted responses.
 
 use std::{
     collections::VecDeque,
@@ -23,12 +23,12 @@ use prost::Message as _;
 use telemetry::trace::settings;
 use tokio::net::TcpListener;
 
-/// The answer to one request.
+/// The response to one request.
 pub enum Answer {
     Status(u16),
-    /// A status, and the seconds to wait.
+    /// A status and a `Retry-After` delay in seconds.
     After(u16, u32),
-    /// All spans are accepted, except for this many.
+    /// A partial success that rejects this many spans.
     Without(i64),
 }
 
@@ -44,7 +44,7 @@ struct Asked {
 }
 
 impl Collector {
-    /// Starts a collector that gives these answers first, and then accepts everything.
+    /// Starts a collector that returns these responses first and then accepts everything.
     pub async fn start(answers: impl IntoIterator<Item = Answer>) -> Self {
         let asked = Arc::new(Mutex::new(Asked {
             answers: answers.into_iter().collect(),
@@ -63,7 +63,7 @@ impl Collector {
         settings::Collector::at(self.url.clone())
     }
 
-    /// All requests so far, each with its headers and the spans of one process.
+    /// Returns all requests so far, each with its headers and the spans of one process.
     pub fn requests(&self) -> Vec<(HeaderMap, ResourceSpans)> {
         let asked = self.asked.lock().unwrap();
         let requests = asked.requests.iter().cloned();
@@ -75,7 +75,7 @@ impl Collector {
             .collect()
     }
 
-    /// All spans that were sent, accepted or not.
+    /// Returns all spans that were sent, whether or not they were accepted.
     pub fn spans(&self) -> Vec<Span> {
         let told = self.requests().into_iter();
         let scopes = told.flat_map(|(_, of_process)| of_process.scope_spans);

@@ -1,4 +1,4 @@
-//! The end of a process after a fatal fault, and its response to arguments.
+//! How a process exits after a fatal error, and how it handles arguments.
 
 use std::{sync::Arc, time::Duration};
 
@@ -51,14 +51,17 @@ async fn ask(routes: &Router, path: &str) -> Response {
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_reads_the_numbers_learns_why_a_process_ends() {
+async fn a_failing_process_waits_for_its_metrics_to_be_scraped() {
     let (host, ending, routes) = served();
     assert_eq!(ask(&routes, "/metrics").await.status(), StatusCode::OK);
     assert_eq!(ask(&routes, "/v1/skills").await.status(), StatusCode::OK);
     host.fail("the log was put back".to_owned());
     let mut last_words = Box::pin(ending.last_words());
     let wait = timeout(Duration::from_secs(15), &mut last_words);
-    assert!(wait.await.is_err(), "the numbers were not read again yet");
+    assert!(
+        wait.await.is_err(),
+        "the metrics have not been scraped again yet"
+    );
     assert_eq!(host.health.standing().len(), 1);
     let refused = ask(&routes, "/v1/skills").await;
     assert_eq!(refused.status(), StatusCode::SERVICE_UNAVAILABLE);
@@ -70,7 +73,7 @@ async fn whoever_reads_the_numbers_learns_why_a_process_ends() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_is_waited_for_who_does_not_read() {
+async fn a_failing_process_does_not_wait_if_nothing_scrapes_its_metrics() {
     let (host, ending, routes) = served();
     let begun = Instant::now();
     ending.last_words().await;
@@ -85,7 +88,7 @@ async fn nobody_is_waited_for_who_does_not_read() {
     assert!(begun.elapsed() <= Duration::from_mins(1));
 }
 
-/// The names of settings in a source file.
+/// Returns the names of the settings in a source file.
 fn names_in(path: &str) -> Vec<String> {
     let text = std::fs::read_to_string(repository().join(path)).unwrap();
     text.split('"')

@@ -1,4 +1,4 @@
-//! The export of spans to a collector: accepted, refused and lost ones.
+//! Exporting spans to a collector: accepted, rejected and dropped spans.
 
 use std::{collections::BTreeMap, net::TcpListener, sync::Arc, time::Duration};
 
@@ -77,7 +77,7 @@ impl Told {
         }
     }
 
-    /// The numbers of exported spans, and of lost ones by reason, without zeros.
+    /// Returns the nonzero counts of exported spans and of dropped spans by reason.
     fn counted(&self) -> BTreeMap<String, u64> {
         let journal = self.host.journal.as_ref();
         let text = self.host.metrics.text(true, journal);
@@ -100,7 +100,7 @@ fn counts<const N: usize>(expected: [(&str, u64); N]) -> BTreeMap<String, u64> {
 }
 
 #[tokio::test]
-async fn a_span_is_told_as_it_was() {
+async fn a_span_is_exported_unchanged() {
     let collector = Collector::start([]).await;
     let told = Told::to(settings::Collector {
         resource: vec![
@@ -119,10 +119,10 @@ async fn a_span_is_told_as_it_was() {
     let mut said = BTreeMap::new();
     for attribute in of_process.resource.unwrap().attributes {
         let Some(Value::StringValue(value)) = attribute.value.unwrap().value else {
-            panic!("`{}` is no text", attribute.key)
+            panic!("`{}` is not a string", attribute.key)
         };
         let before = said.insert(attribute.key.clone(), value);
-        assert_eq!(before, None, "`{}` stands twice", attribute.key);
+        assert_eq!(before, None, "`{}` appears twice", attribute.key);
     }
     assert_eq!(said["service.name"], "orders");
     assert_eq!(said["service.namespace"], "shop");
@@ -147,7 +147,7 @@ async fn a_span_is_told_as_it_was() {
 }
 
 #[tokio::test]
-async fn a_busy_collector_is_asked_again_when_it_says() {
+async fn a_busy_collector_is_retried_after_the_delay_it_requests() {
     let collector = Collector::start([Answer::Status(502), Answer::After(429, 1)]).await;
     let told = Told::to(settings::Collector {
         delay: Duration::from_millis(1),
@@ -165,7 +165,7 @@ async fn a_busy_collector_is_asked_again_when_it_says() {
 }
 
 #[tokio::test]
-async fn what_a_collector_refuses_is_counted_and_not_sent_again() {
+async fn rejected_spans_are_counted_and_not_retried() {
     let collector = Collector::start([Answer::Status(400), Answer::Without(2)]).await;
     let told = Told::to(collector.settings());
     told.tell(3);
@@ -181,7 +181,7 @@ async fn what_a_collector_refuses_is_counted_and_not_sent_again() {
 }
 
 #[tokio::test]
-async fn nothing_waits_for_a_collector_that_does_not_answer() {
+async fn an_unresponsive_collector_blocks_nothing() {
     // The broken collector accepts connections and reads nothing from them.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("http://{}/v1/traces", silent.local_addr().unwrap());
@@ -204,7 +204,7 @@ async fn nothing_waits_for_a_collector_that_does_not_answer() {
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_the_settings_ends_nothing() {
+async fn invalid_settings_are_not_fatal() {
     let traces = Traces {
         to: Some(settings::Collector {
             ca_file: Some("/nonexistent/ca.crt".into()),

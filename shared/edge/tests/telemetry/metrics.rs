@@ -1,4 +1,4 @@
-//! Every metric is described, and every metric in the table, on the dashboard or in an alert exists.
+//! Every metric is documented, and every metric in the table, the dashboard or an alert exists.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -43,7 +43,7 @@ fn text(service: Service, used: impl FnOnce(&Metrics)) -> String {
     metrics.text(true, &journal)
 }
 
-/// Counts everything once.
+/// Records every metric once.
 fn everything(metrics: &Metrics) {
     let took = Duration::from_millis(7);
     let subject = "controlPlane.demo".to_owned();
@@ -89,7 +89,7 @@ fn everything(metrics: &Metrics) {
     metrics.spans.dropped(Lost::QueueFull, 1);
 }
 
-/// The series in a text, each with the names of its labels.
+/// Returns the series in a metrics response, each with its label names.
 fn series(text: &str) -> BTreeMap<String, BTreeSet<String>> {
     let mut all = BTreeMap::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
@@ -130,7 +130,7 @@ fn the_table_lists_every_metric() {
 }
 
 #[test]
-fn each_is_described_once_and_says_what_it_means() {
+fn every_metric_has_a_unique_name_and_a_description() {
     let all = Metrics::of_all();
     let names: BTreeSet<&str> = all.iter().map(|it| it.name.as_str()).collect();
     assert_eq!(names.len(), all.len());
@@ -143,14 +143,14 @@ fn each_is_described_once_and_says_what_it_means() {
     {
         assert!(meaning.len() > 20, "{name}: {meaning}");
         assert_eq!(*kind == "counter", name.ends_with("_total"), "{name}");
-        // Histograms measure either a time or a number of events.
+        // Histograms measure either a duration or a number of events.
         let unit = ["_seconds", "_events"].iter().any(|it| name.ends_with(it));
         assert_eq!(*kind == "histogram", unit && *kind != "gauge", "{name}");
     }
 }
 
 #[test]
-fn what_is_served_is_what_is_described() {
+fn the_served_metrics_match_the_documented_ones() {
     let mut seen = BTreeSet::new();
     for service in Service::ALL {
         let text = text(service, everything);
@@ -167,14 +167,14 @@ fn what_is_served_is_what_is_described() {
             seen.insert(known.name);
         }
     }
-    // Only a real broker's delivery states how many messages are pending.
+    // Only deliveries from a real broker report how many messages are pending.
     seen.insert("control_plane_consumer_pending".to_owned());
     let all: BTreeSet<String> = Metrics::of_all().into_iter().map(|it| it.name).collect();
     assert_eq!(all, seen);
 }
 
 #[test]
-fn a_service_shows_nothing_that_it_does_not_do() {
+fn a_service_exposes_only_the_metrics_that_apply_to_it() {
     let planner = series(&text(Service::Planner, everything));
     assert!(planner.contains_key("control_plane_deliveries_total"));
     for other in [
@@ -187,7 +187,7 @@ fn a_service_shows_nothing_that_it_does_not_do() {
 }
 
 #[test]
-fn what_may_happen_is_there_before_it_does() {
+fn series_are_exposed_before_their_first_event() {
     let text = text(Service::Executor, |_| {});
     for line in [
         "control_plane_incidents_raised_total{service=\"executor\",code=\"LOG_FORKED\"} 0",
@@ -204,7 +204,7 @@ fn what_may_happen_is_there_before_it_does() {
     assert!(!text.contains("plan.compiled"));
 }
 
-/// The names of our metrics in any text.
+/// Returns the names of the control plane metrics in a string.
 fn names_in(text: &str) -> BTreeSet<String> {
     let word = |c: char| !(c.is_ascii_alphanumeric() || c == '_');
     text.split(word)
@@ -214,16 +214,19 @@ fn names_in(text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_board_and_the_rules_ask_for_what_there_is() {
+fn the_dashboard_and_the_alerts_query_only_existing_metrics() {
     let read = |path: &str| std::fs::read_to_string(repository().join(path)).unwrap();
     let board = read("deploy/grafana/control-plane.json");
     let _: serde_json::Value = serde_json::from_str(&board).unwrap();
     let rules = read("deploy/prometheus/alerts.yaml");
-    for (of, text) in [("the board", &board), ("a rule", &rules)] {
+    for (of, text) in [("the dashboard", &board), ("an alert", &rules)] {
         let names = names_in(text);
         assert!(names.len() > 3, "{names:?}");
         for name in names {
-            assert!(described(&name).is_some(), "{of} asks for `{name}`");
+            assert!(
+                described(&name).is_some(),
+                "{of} queries the unknown metric `{name}`"
+            );
         }
     }
     // Every metric must be on the dashboard, where operators can find it.

@@ -1,4 +1,4 @@
-//! The standard OpenTelemetry variables, and the treatment of invalid values.
+//! The standard OpenTelemetry variables, and how invalid values are handled.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -20,7 +20,7 @@ fn endpoint<const N: usize>(variables: [(&str, &str); N], expected: Option<&str>
 }
 
 #[test]
-fn spans_go_where_the_variables_say() {
+fn the_variables_select_the_endpoint() {
     let exact = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "https://other/spans");
     endpoint([], None);
     endpoint([ENDPOINT], Some("http://collector:4318/v1/traces"));
@@ -32,7 +32,7 @@ fn spans_go_where_the_variables_say() {
 }
 
 #[test]
-fn values_that_mean_nothing_are_told_and_ignored() {
+fn invalid_values_are_reported_and_ignored() {
     let traces = read([
         ENDPOINT,
         ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "collector:s3cr3t"),
@@ -74,7 +74,7 @@ fn values_that_mean_nothing_are_told_and_ignored() {
 }
 
 #[test]
-fn the_narrower_variable_stands_and_no_time_is_any_time() {
+fn the_more_specific_variable_wins_and_a_zero_timeout_means_no_limit() {
     let traces = read([
         ENDPOINT,
         ("OTEL_EXPORTER_OTLP_TRACES_TIMEOUT", "0"),
@@ -91,8 +91,8 @@ fn the_narrower_variable_stands_and_no_time_is_any_time() {
     );
 }
 
-/// Checks the sampling of three traces: a caller's sampled one, a caller's unsampled one, and one
-/// that begins here.
+/// Checks the sampling of three traces: one that the caller sampled, one that the caller did not sample, and one
+/// that starts here.
 #[track_caller]
 fn recorded(sampler: &str, share: &str, expected: [bool; 3]) {
     let traces = read([
@@ -111,7 +111,7 @@ fn recorded(sampler: &str, share: &str, expected: [bool; 3]) {
 }
 
 #[tokio::test]
-async fn traces_are_recorded_as_the_sampler_has_it() {
+async fn traces_are_recorded_according_to_the_sampler() {
     recorded("parentbased_always_on", "", [true, false, true]);
     recorded("always_on", "", [true, true, true]);
     recorded("always_off", "", [false, false, false]);

@@ -23,7 +23,7 @@ fn ids(first: u8) -> SpanId {
 }
 
 #[test]
-fn a_span_is_named_by_its_event() {
+fn a_span_id_is_derived_from_its_event() {
     let id = EventId::of(Uuid::from_u128(0x0011_2233_4455_6677_8899_aabb_ccdd_eeff));
     assert_eq!(span::of_event(id).to_string(), "0011223344556677");
     assert_ne!(span::of_call(id), span::of_event(id));
@@ -31,7 +31,7 @@ fn a_span_is_named_by_its_event() {
 }
 
 #[test]
-fn a_context_reads_what_it_writes() {
+fn a_trace_context_round_trips() {
     let text = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
     let context = span::context(text, None).unwrap();
     assert_eq!(span::traceparent(&context), text);
@@ -63,7 +63,7 @@ fn at(ms: i64) -> Timestamp {
     Timestamp::from_millis(1_700_000_000_000 + ms)
 }
 
-/// The span of a failed step that ended 900 ms after the event before it.
+/// Returns the span of a failed step that finished 900 ms after the previous event.
 fn told(traceparent: Option<&str>, wake: Option<EventId>, parent: Parent) -> Option<Span> {
     let aggregate = AggregateId::execution("demo".parse().unwrap(), ID.parse().unwrap());
     let head = Head {
@@ -94,7 +94,7 @@ fn told(traceparent: Option<&str>, wake: Option<EventId>, parent: Parent) -> Opt
 }
 
 #[test]
-fn it_lasts_from_the_event_before_and_hangs_from_its_cause() {
+fn a_span_starts_at_the_previous_event_and_is_a_child_of_its_cause() {
     let wake = EventId::of(Uuid::from_u128(7 << 64));
     let span = told(Some(TRACE), Some(wake), Parent::Cause).unwrap();
     assert_eq!((span.began, span.ended), (at(100), at(1000)));
@@ -108,12 +108,12 @@ fn it_lasts_from_the_event_before_and_hangs_from_its_cause() {
     assert_eq!(said(told::STEP), Some("refund".into()));
     assert_eq!(said(told::EXECUTION), Some(ID.into()));
     assert_eq!(said(told::ATTEMPT), Some(Value::I64(2)));
-    // The worker's message may quote its inputs, which are not for a collector.
+    // The worker's message may quote its inputs, which must not reach a collector.
     assert!(!format!("{span:?}").contains("Ada"));
 }
 
 #[test]
-fn what_no_event_of_its_aggregate_led_to_hangs_from_the_first() {
+fn a_span_without_a_causing_event_is_a_child_of_the_first_span() {
     let first = Above::remote(span::context(TRACE, None).unwrap().span_id());
     let timer = EventId::of(Uuid::from_u128(9 << 64));
     let span = told(Some(TRACE), Some(timer), Parent::Trace).unwrap();
@@ -125,7 +125,7 @@ fn what_no_event_of_its_aggregate_led_to_hangs_from_the_first() {
 }
 
 #[test]
-fn the_end_of_a_call_hangs_from_the_call() {
+fn the_result_of_a_call_is_a_child_of_the_call() {
     let parent = Parent::Span {
         id: ids(5),
         ended: at(990),
@@ -136,7 +136,7 @@ fn the_end_of_a_call_hangs_from_the_call() {
 }
 
 #[test]
-fn nothing_is_told_that_is_in_no_trace_or_that_nobody_wants() {
+fn no_span_is_emitted_without_a_sampled_trace() {
     assert_eq!(told(None, None, Parent::Cause), None);
     let unwanted = TRACE.replace("-01", "-00");
     assert_eq!(told(Some(&unwanted), None, Parent::Cause), None);

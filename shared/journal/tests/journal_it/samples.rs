@@ -17,7 +17,7 @@ pub fn workspace(name: &str) -> WorkspaceId {
     name.parse().unwrap()
 }
 
-/// A new execution that no other test uses.
+/// Returns a new execution that no other test uses.
 pub fn execution() -> AggregateId {
     AggregateId::execution(workspace("acme"), ExecutionId::of(Uuid::new_v4()))
 }
@@ -36,7 +36,7 @@ pub const KINDS: [EventName; 6] = [
     EventName::RetryRequested,
 ];
 
-/// An event of the given kind that contains `text`.
+/// Returns an event of the given kind that contains `text`.
 pub fn event(name: EventName, text: &str) -> Event {
     let id = Uuid::nil();
     let at = Timestamp::from_millis(1_700_000_000_000);
@@ -90,7 +90,7 @@ pub fn caused(
     .unwrap()
 }
 
-/// A chained history of `count` events.
+/// Returns a hash-chained history of `count` events.
 pub fn history(aggregate: &AggregateId, count: usize) -> Vec<Envelope> {
     let mut head = None;
     let mut envelopes = Vec::new();
@@ -103,7 +103,7 @@ pub fn history(aggregate: &AggregateId, count: usize) -> Vec<Envelope> {
     envelopes
 }
 
-/// Appends the events one after the other, and returns their positions.
+/// Appends the events sequentially and returns their positions.
 pub async fn append_each(journal: &dyn Journal, events: &[Envelope]) -> Vec<Position> {
     let mut positions = Vec::with_capacity(events.len());
     for event in events {

@@ -1,4 +1,4 @@
-//! Reasons for a service not to start, and the messages it then shows.
+//! Conditions that prevent a service from starting, and their error messages.
 
 use std::collections::BTreeSet;
 
@@ -21,12 +21,12 @@ use crate::{
 
 async fn refusal(options: &ConnectOptions) -> ConnectError {
     match JetStreamJournal::connect(options).await {
-        Ok(_) => panic!("this should have been refused"),
+        Ok(_) => panic!("connecting should have failed"),
         Err(error) => error,
     }
 }
 
-/// The result of `install` for a log that needs no changes and has this number of replicas.
+/// Returns the result of `install` for a log that needs no changes and has this number of replicas.
 pub fn as_it_has_to_be(replicas: u64) -> Installed {
     Installed {
         replicas,
@@ -35,7 +35,7 @@ pub fn as_it_has_to_be(replicas: u64) -> Installed {
 }
 
 #[tokio::test]
-async fn a_broker_that_is_too_old() {
+async fn a_broker_that_is_too_old_is_rejected() {
     let stub = StubServer::announcing("2.10.29").await;
     let error = refusal(&ConnectOptions::new(stub.url(), "executor")).await;
     assert!(matches!(&error, ConnectError::TooOld { announced } if announced == "2.10.29"));
@@ -51,7 +51,7 @@ async fn a_broker_that_is_too_old() {
 }
 
 #[tokio::test]
-async fn a_broker_that_takes_small_messages_only() {
+async fn a_broker_with_a_small_max_payload_is_rejected() {
     let options = ServerOptions {
         config: "max_payload: 65536\n".to_owned(),
         ..ServerOptions::default()
@@ -62,7 +62,7 @@ async fn a_broker_that_takes_small_messages_only() {
 }
 
 #[tokio::test]
-async fn a_broker_that_is_not_there() {
+async fn an_unreachable_broker_is_reported_with_its_url() {
     let url = {
         let stub = StubServer::announcing("2.15.1").await;
         stub.url()
@@ -73,7 +73,7 @@ async fn a_broker_that_is_not_there() {
 }
 
 #[tokio::test]
-async fn a_log_that_was_not_installed() {
+async fn connecting_fails_until_the_log_is_installed() {
     let server = NatsServer::start(ServerOptions::default()).await;
     let options = ConnectOptions::new(server.url(), "executor");
     let error = refusal(&options).await;
@@ -109,10 +109,10 @@ async fn a_log_that_was_not_installed() {
 }
 
 #[tokio::test]
-async fn who_says_nothing_of_copies_takes_them_as_they_are() {
+async fn install_keeps_the_replica_count_unless_one_is_specified() {
     let world = World::three_servers(1).await;
     let World::Three { cluster, .. } = &world else {
-        panic!("three servers were asked for");
+        panic!("expected three servers");
     };
     let options = ConnectOptions::new(cluster.url(), "installer");
     let asked = |replicas| InstallOptions {
@@ -124,7 +124,7 @@ async fn who_says_nothing_of_copies_takes_them_as_they_are() {
         assert_eq!(again, as_it_has_to_be(3));
     }
     let Err(ConnectError::Settings(differences)) = install(&options, asked(Some(1))).await else {
-        panic!("other copies were asked for");
+        panic!("expected an error for the different replica count");
     };
     let settings = differences.iter().map(|it| it.setting.as_str());
     assert!(settings.clone().count() > 0);
@@ -132,7 +132,7 @@ async fn who_says_nothing_of_copies_takes_them_as_they_are() {
 }
 
 #[tokio::test]
-async fn another_number_of_streams() {
+async fn a_different_stream_count_is_rejected() {
     let server = NatsServer::start(ServerOptions::default()).await;
     make_streams(&server.url(), 4, 1).await;
     for streams in [1, 2, 16] {
@@ -148,10 +148,10 @@ async fn another_number_of_streams() {
 }
 
 #[tokio::test]
-async fn streams_that_were_changed_by_hand() {
+async fn manually_changed_stream_settings_are_rejected() {
     let world = World::one_server(1).await;
     let World::One { server, .. } = &world else {
-        panic!("one server was asked for");
+        panic!("expected one server");
     };
     let client = server.client().await;
     let change = async |stream: &str, setting: &str, value: Value| {
@@ -172,8 +172,8 @@ async fn streams_that_were_changed_by_hand() {
         json!({ "src": ">", "dest": "events.>" }),
     )
     .await;
-    // Only half of an older log's settings. With them, the broker would replace the first event of a subject
-    // by a second.
+    // Only one of the two settings of an older log. On its own, it would make the broker replace a subject's first
+    // event with a second one.
     change("CONTROL_PLANE_00", "max_msgs_per_subject", json!(1)).await;
     change(
         "CONTROL_PLANE_CATALOGUE",
@@ -204,7 +204,7 @@ async fn streams_that_were_changed_by_hand() {
     );
     let message = error.to_string();
     assert!(
-        message.contains("`CONTROL_PLANE_00` has max_age = 3600000000000 instead of 0"),
+        message.contains("`CONTROL_PLANE_00` has max_age = 3600000000000, expected 0"),
         "{message}"
     );
     let refused = install(&options, InstallOptions::new(count(1))).await;
@@ -218,9 +218,9 @@ async fn settings(client: &async_nats::Client, stream: &str) -> Value {
     info["config"].clone()
 }
 
-/// Republishing may be on or off, as long as `install` has set it.
+/// Republishing may be on or off, as long as `install` configured it.
 #[tokio::test]
-async fn republishing_is_turned_on_and_off_by_who_installs() {
+async fn install_turns_republishing_on_and_off() {
     const LOG: [&str; 3] = [
         "CONTROL_PLANE_CATALOGUE",
         "CONTROL_PLANE_00",
@@ -246,7 +246,7 @@ async fn republishing_is_turned_on_and_off_by_who_installs() {
     let timers = settings(&client, "CONTROL_PLANE_TIMERS").await;
     assert_eq!(timers["republish"], Value::Null);
     assert!(JetStreamJournal::connect(&options).await.is_ok());
-    // The setting stays if the option is absent or repeats it.
+    // The setting is unchanged if the option is omitted or has the same value.
     for same in [None, Some(true)] {
         let again = install(&options, asked(same)).await.unwrap();
         assert_eq!(again, as_it_has_to_be(1));
@@ -273,7 +273,7 @@ async fn republishing_is_turned_on_and_off_by_who_installs() {
         let answer: Value = serde_json::from_slice(&answer.payload).unwrap();
         assert!(answer.get("error").is_none(), "{answer}");
         let ConnectError::Settings(differences) = refusal(&options).await else {
-            panic!("another fault was expected");
+            panic!("expected a settings error");
         };
         let named: Vec<_> = differences
             .iter()
@@ -283,10 +283,10 @@ async fn republishing_is_turned_on_and_off_by_who_installs() {
     }
 }
 
-/// An older log has a compressed archive and a limit of one event per subject, and does not accept pipelines.
-/// It keeps working in this way until `install` runs again.
+/// An older log has a compressed archive and a limit of one event per subject, and does not accept pipelines. It
+/// keeps working that way until `install` runs again.
 #[tokio::test]
-async fn an_older_log_is_changed_once_it_is_installed_again() {
+async fn an_older_log_is_upgraded_when_install_runs_again() {
     const ARCHIVE: &str = "CONTROL_PLANE_ARCHIVE";
     const LOG: &str = "CONTROL_PLANE_00";
     let older = [

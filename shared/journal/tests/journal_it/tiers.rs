@@ -1,4 +1,4 @@
-//! Readers on a broker while their events move from one tier to the other, and the number of requests this
+//! Reading from a broker while events move from the live tier to the archive, and the number of requests that this
 //! takes.
 
 use std::sync::Arc;
@@ -19,7 +19,7 @@ async fn asked(world: &World, doing: impl Future<Output = ()>) -> Vec<String> {
     let client = world.raw_client().await.unwrap();
     let mut requests = client.subscribe("$JS.API.>").await.unwrap();
     let [begin, end] = ["THE_BEGINNING", "THE_END"].map(|it| format!("$JS.API.STREAM.INFO.{it}"));
-    // The answer to this request proves that the broker has the subscription.
+    // The response to this request proves that the broker has registered the subscription.
     let _ = client.request(begin.clone(), "".into()).await.unwrap();
     doing.await;
     let _ = client.request(end.clone(), "".into()).await.unwrap();
@@ -36,7 +36,7 @@ async fn asked(world: &World, doing: impl Future<Output = ()>) -> Vec<String> {
 
 /// If all events of an aggregate are live, reading it takes no more requests than without an archive.
 #[tokio::test]
-async fn what_is_live_is_read_without_asking_the_archive() {
+async fn live_events_are_read_without_querying_the_archive() {
     let world = World::one_server(1).await;
     let all = written(&world, 3).await;
     let archiver = archiver_of(&world).await;
@@ -131,7 +131,7 @@ async fn a_tail_that_falls_behind_a_purge_misses_nothing() {
 
 /// Readers run while windows are sealed and purged.
 #[tokio::test]
-async fn reading_and_purging_at_once_gives_whole_histories() {
+async fn reading_during_a_purge_returns_complete_histories() {
     let world = World::one_server(1).await;
     let all = Arc::new(written(&world, 24).await);
     let readers = (0..3).map(|reader| {

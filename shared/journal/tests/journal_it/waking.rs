@@ -17,7 +17,7 @@ use crate::{
     world::{World, nothing, soon},
 };
 
-/// A timer that is due `after_ms` milliseconds after `now`.
+/// Returns a timer that is due `after_ms` milliseconds after `now`.
 pub fn timer(
     aggregate: &AggregateId,
     key: &str,
@@ -79,7 +79,7 @@ pub async fn a_timer_fires_once_and_is_gone_when_acknowledged(world: &World) {
     nothing(world, next_timer(&mut deliveries, &aggregate)).await;
 }
 
-/// The broker treats a time after 2262 as past.
+/// The broker treats a time after the year 2262 as being in the past.
 pub async fn a_timer_for_the_end_of_time_waits(world: &World) {
     let journal = world.journal().await;
     let spec = ConsumerSpec::timers(Service::Executor);
@@ -127,7 +127,7 @@ pub async fn executions_are_found_by_the_timers_that_they_wait_for(world: &World
         .unwrap();
     let now = world.now();
     let (soon_over, waits, other) = (execution(), execution(), execution());
-    // The key is of this test alone, and the broker may be shared.
+    // The key is unique to this test, because the broker may be shared.
     let key = format!("hold {waits}");
     for armed in [
         timer(&soon_over, &key, 3, now, 600_000),
@@ -178,7 +178,7 @@ pub async fn a_timer_that_is_to_stay_is_not_put_off(world: &World) {
     let (fired, delivery) = soon(next_timer(&mut deliveries, &aggregate)).await;
     assert_eq!(fired, first);
     delivery.handle.ack().await.unwrap();
-    // After it has fired, a new one can be armed.
+    // After the timer has fired, a new one can be armed.
     let next = stays(6, 300);
     journal.arm(&next).await.unwrap();
     world.pass(Duration::from_millis(300));
@@ -201,7 +201,7 @@ pub async fn a_timer_of_the_past_fires_at_once(world: &World) {
     delivery.handle.ack().await.unwrap();
 }
 
-/// The history of the aggregate may be an hour ahead of the real time.
+/// An aggregate's history may be an hour ahead of real time.
 pub async fn a_timer_fires_when_so_much_time_has_passed(world: &World) {
     let journal = world.journal().await;
     let mut deliveries = journal

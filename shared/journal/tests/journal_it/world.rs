@@ -1,4 +1,4 @@
-//! A log of some kind, and the processes that use it.
+//! A log on one of several backends, and the processes that use it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -39,7 +39,7 @@ impl World {
         Self::one(streams, Durability::Process).await
     }
 
-    /// A server that fsyncs every append, so that concurrent appends are gathered.
+    /// Starts a server that fsyncs every append, so that concurrent appends use group commit.
     pub async fn one_server_that_fsyncs(streams: u8) -> Self {
         Self::one(streams, Durability::Disk).await
     }
@@ -62,7 +62,7 @@ impl World {
         Self::three(Cluster::start(3).await, streams, Durability::Process).await
     }
 
-    /// Three servers whose followers are always `lag` behind their leaders.
+    /// Starts three servers whose followers are always `lag` behind their leaders.
     pub async fn three_servers_that_lag(streams: u8, lag: Duration) -> Self {
         let cluster = Cluster::start_lagging(3, lag).await;
         Self::three(cluster, streams, Durability::Process).await
@@ -101,13 +101,13 @@ impl World {
         connect_for(&url, count, durability).await
     }
 
-    /// The number of sequences in an archive window.
+    /// Returns the number of sequences in an archive window.
     pub fn window() -> u64 {
         WINDOW.get()
     }
 
-    /// Seals, verifies and purges as much of a stream as possible, without regard to consumers. Returns the
-    /// last purged sequence.
+    /// Seals, verifies and purges as much of a stream as possible, ignoring consumers. Returns the last purged
+    /// sequence.
     pub async fn archive(&self, stream: StreamId) -> u64 {
         match self {
             Self::Memory(journal) => {
@@ -119,7 +119,7 @@ impl World {
         }
     }
 
-    /// The last purged sequence of a stream.
+    /// Returns the last purged sequence of a stream.
     pub async fn purged(&self, stream: StreamId) -> u64 {
         match self {
             Self::Memory(journal) => journal.archive(stream, 0),
@@ -128,7 +128,7 @@ impl World {
         }
     }
 
-    /// A client that does not follow the rules of the log.
+    /// Returns a plain NATS client that bypasses the log's rules.
     pub async fn raw_client(&self) -> Option<async_nats::Client> {
         match self {
             Self::Memory(_) => None,
@@ -144,8 +144,7 @@ impl World {
         }
     }
 
-    /// Advances the time in memory. On a real broker this does nothing, because time passes while the test
-    /// waits.
+    /// Advances the in-memory clock. On a real broker this does nothing, because time passes while the test waits.
     pub fn pass(&self, time: Duration) {
         match self {
             Self::Memory(journal) => {
@@ -167,7 +166,7 @@ pub fn live(events: u64) -> LiveWindow {
     LiveWindow::try_new(events, Duration::ZERO).unwrap()
 }
 
-/// An archiver that does not wait for any consumer.
+/// Returns an archiver that does not wait for any consumer.
 pub async fn archiver(url: &str, count: StreamCount) -> Archiver {
     let options = ConnectOptions::new(url, "archiver").streams(count);
     Archiver::heeding(&options, live(1), Vec::new())
@@ -235,7 +234,7 @@ pub fn count(streams: u8) -> StreamCount {
 /// Reads the real clock, because these tests measure time.
 #[allow(
     clippy::disallowed_methods,
-    reason = "the host's clock is not at hand here"
+    reason = "the host's clock is not available here"
 )]
 pub fn now() -> Timestamp {
     let since = std::time::SystemTime::now()
@@ -244,13 +243,13 @@ pub fn now() -> Timestamp {
     Timestamp::from_millis(i64::try_from(since.as_millis()).unwrap())
 }
 
-/// Waits for something that must happen, and fails after a minute. This is long enough for a split election
+/// Waits for something that must happen, and fails after a minute. This is long enough for a split leader election
 /// (18 s) on a busy machine.
 pub async fn soon<T>(waiting: impl Future<Output = T>) -> T {
     let patience = Duration::from_mins(1);
     tokio::time::timeout(patience, waiting)
         .await
-        .expect("nothing came within a minute")
+        .expect("timed out after a minute")
 }
 
 /// Checks that nothing arrives within a short time.
@@ -260,6 +259,6 @@ pub async fn nothing<T: std::fmt::Debug>(world: &World, waiting: impl Future<Out
         World::One { .. } | World::Three { .. } => Duration::from_millis(400),
     };
     if let Ok(came) = tokio::time::timeout(patience, waiting).await {
-        panic!("this came: {came:?}");
+        panic!("unexpectedly received {came:?}");
     }
 }
