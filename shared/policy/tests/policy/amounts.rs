@@ -1,5 +1,4 @@
-//! Amounts that an action declares but its inputs do not state. Policy never mistakes them for no
-//! amount.
+//! Amounts that an action declares but that cannot be read from its inputs. Policy never treats them as absent.
 
 use contracts::facts::{Misfit, StepFacts};
 use domain::execution::rules::Rules;
@@ -12,7 +11,7 @@ use crate::{
     world::{bundle, catalogue, engine, everything_is_permitted, facts, plan, shipped, workspace},
 };
 
-/// A policy by which nobody may let more than 100 pass.
+/// A policy that blocks any amount above 100, even with approval.
 const CAP: &str = r#"
 @id("all") permit (principal, action, resource);
 @id("cap") @reason("never more than 100 EUR") @risk("blocked") forbid (principal, action, resource)
@@ -32,7 +31,7 @@ fn drawn(with: Value) -> StepFacts {
 }
 
 #[test]
-fn a_whole_number_is_read_however_it_is_written() {
+fn whole_number_is_read_in_any_notation() {
     for text in ["20000", "20000.0", "2e4", "20000.000", "2.0E4", "200000e-1"] {
         let minor: Value = serde_json::from_str(text).unwrap();
         let step = drawn(euros(&minor));
@@ -46,7 +45,7 @@ fn a_whole_number_is_read_however_it_is_written() {
 }
 
 #[test]
-fn what_states_no_amount_is_a_fact() {
+fn unreadable_amount_is_recorded_as_a_fact() {
     let (minor, currency) = ("/amount/minor", "/amount/currency");
     let code = |text: &str| amount(&json!(12), &json!(text));
     for (with, input, found) in [
@@ -88,7 +87,7 @@ fn what_states_no_amount_is_a_fact() {
             "{with}"
         );
     }
-    // Both members are reported. Nothing is reported if the action declares no amount.
+    // Both fields are reported. Nothing is reported if the action declares no amount.
     assert_eq!(drawn(json!({})).unread_amount.len(), 2);
     let plan = plan(&[("s", "refunds/settle", json!({}))]);
     assert!(
@@ -100,7 +99,7 @@ fn what_states_no_amount_is_a_fact() {
 }
 
 #[test]
-fn what_an_output_will_state_is_not_wrong_yet() {
+fn amount_bound_to_an_output_is_not_reported_as_unreadable() {
     let from = json!({ "$from": "/steps/a/output/amount" });
     for with in [
         json!({ "amount": from }),
@@ -109,13 +108,13 @@ fn what_an_output_will_state_is_not_wrong_yet() {
     ] {
         assert!(drawn(with).unread_amount.is_empty());
     }
-    // The other member is literal, and wrong whatever the output is.
+    // The other field is a literal, so it is invalid regardless of the output.
     let step = drawn(amount(&json!(1.5), &from));
     assert_eq!(step.unread_amount[0].found, Misfit::Fraction);
 }
 
 #[test]
-fn a_policy_that_is_blind_lets_nobody_pass() {
+fn step_is_blocked_if_a_policy_depends_on_an_unreadable_amount() {
     check_policies(
         CAP,
         &[
@@ -142,7 +141,7 @@ fn a_policy_that_is_blind_lets_nobody_pass() {
                 its amount cannot be read, and policy `cap` judges by it: `/amount/minor` holds a text; give a whole number of minor units and a currency such as `EUR`
         "#]],
     );
-    // A policy that permits by the amount is just as blind.
+    // The same applies to a `permit` policy that depends on the amount.
     check_policies(
         r#"@id("few") permit (principal, action, resource)
 unless { context has amount && context.amount.minor > 10000 };"#,
@@ -157,7 +156,7 @@ unless { context has amount && context.amount.minor > 10000 };"#,
 }
 
 #[test]
-fn where_no_policy_judges_by_the_amount_a_person_does() {
+fn unreadable_amount_requires_approval_if_no_policy_depends_on_it() {
     let steps = [("text", "refunds/refund", euros(&json!("20000")))];
     check(
         &shipped(),
@@ -186,7 +185,7 @@ fn where_no_policy_judges_by_the_amount_a_person_does() {
 }
 
 #[test]
-fn an_output_that_states_no_amount_is_found_by_the_second_verdict() {
+fn unreadable_amount_from_an_output_is_caught_by_the_second_verdict() {
     let plan = plan(&[
         ("look", "orders/lookup", json!({})),
         (

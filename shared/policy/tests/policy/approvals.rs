@@ -1,4 +1,4 @@
-//! The approval rule if several policies decide.
+//! How approval rules are combined when several policies apply.
 
 use expect_test::expect;
 use policy::engine::Engine;
@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::{verdicts::check_policies, world::bundle};
 
 #[test]
-fn the_strictest_approval_rule_counts() {
+fn strictest_approval_rule_applies() {
     check_policies(
         r#"
 @id("a") @quorum("2") @approvers("grant:finance, principal:alice, principal:bob") @expires("48h")
@@ -27,7 +27,7 @@ permit (principal, action == Action::"runAssisted", resource);
 }
 
 #[test]
-fn approvers_with_nobody_in_common_block() {
+fn disjoint_approver_lists_block_the_step() {
     check_policies(
         r#"
 @id("a") @approvers("grant:finance") permit (principal, action == Action::"runAssisted", resource);
@@ -44,7 +44,7 @@ fn approvers_with_nobody_in_common_block() {
 }
 
 #[test]
-fn the_requester_is_no_approver() {
+fn requester_does_not_count_as_an_approver() {
     // `sam` is the requester.
     check_policies(
         r#"@id("a") @quorum("2") @approvers("principal:sam, principal:alice")
@@ -60,7 +60,7 @@ permit (principal, action == Action::"runAssisted", resource);"#,
 }
 
 #[test]
-fn the_deputies_of_the_page_are_part_of_the_rule() {
+fn documented_deputies_are_part_of_the_approval_rule() {
     let page = include_str!("../../../docs/guides/policies.md");
     let (_, section) = page.split_once("## Add deputies and escalation\n").unwrap();
     let example = section.split("```").nth(1).unwrap();
@@ -102,7 +102,7 @@ permit (principal, action == Action::"runAssisted", resource);"#,
 }
 
 #[test]
-fn deputies_without_clear_bounds_are_refused() {
+fn deputies_without_valid_bounds_are_rejected() {
     let codes = |annotations: &str| {
         let text = format!(
             r#"@id("a") {annotations} permit (principal, action == Action::"runAssisted", resource);"#
@@ -131,7 +131,7 @@ fn deputies_without_clear_bounds_are_refused() {
 }
 
 #[test]
-fn periods_that_multiply_beyond_the_limit_block() {
+fn too_many_combined_periods_block_the_step() {
     let list = |item: fn(u32) -> String| (10..27).map(item).collect::<Vec<_>>().join(", ");
     let periods = list(|day| format!("grant:leads until 2026-08-{day}T00:00:00Z"));
     let shares = list(|share| format!("grant:leads after {share}%"));

@@ -1,4 +1,4 @@
-//! The examples of `shared/docs/guides/budgets.md`.
+//! The examples in `shared/docs/guides/budgets.md`.
 
 use contracts::{
     bundle::Bundle,
@@ -14,7 +14,7 @@ use crate::{
     world::{bundle, engine, facts, plan},
 };
 
-/// The shipped policies with the examples of the page, which speak of other skills.
+/// Returns the default bundle plus the documented examples, with their skills replaced by test skills.
 fn documented() -> Bundle {
     let page = include_str!("../../../docs/guides/budgets.md");
     let (_, section) = page.split_once("## Define and enforce a budget\n").unwrap();
@@ -42,7 +42,7 @@ fn documented() -> Bundle {
 }
 
 #[test]
-fn the_examples_of_the_page_do_what_it_says() {
+fn documented_examples_behave_as_described() {
     let engine = engine(&documented());
     let plan = plan(&[refund("refund"), ("coupon", "notes/add", json!({}))]);
     let judged = |hour: u32, refunded: i64, coupons: u32| {

@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::world::{facts, plan, shipped};
 
 #[test]
-fn a_verdict_is_explained_from_what_is_recorded() {
+fn verdict_is_explained_from_recorded_data() {
     let with = json!({ "amount": { "minor": 90_000, "currency": "EUR" } });
     let plan = plan(&[("pay", "refunds/refund", with)]);
     let facts = facts("Please refund order A-1", &plan);
@@ -133,7 +133,7 @@ fn a_verdict_is_explained_from_what_is_recorded() {
 }
 
 #[test]
-fn a_policy_of_another_bundle_is_named_without_its_text() {
+fn policy_from_another_bundle_is_listed_without_its_text() {
     let plan = plan(&[("look", "orders/lookup", json!({}))]);
     let facts = facts("look", &plan);
     let judged = judge_plan(Some(&shipped()), &facts, &plan);

@@ -1,5 +1,5 @@
-//! Verdicts are kept by the facts that they rest on. If a fact were left out, a step could pass on
-//! the verdict of another step.
+//! Verdicts are cached by the facts that they depend on. If the cache key omitted a fact, a step could pass with
+//! another step's verdict.
 
 use contracts::{
     facts::{ActorType, Facts, Misfit, Sighting, StepFacts, TextSignal, Unread},
@@ -15,7 +15,7 @@ use crate::{
 };
 
 #[test]
-fn a_verdict_is_none_on_other_facts() {
+fn cached_verdict_is_not_reused_for_different_facts() {
     const POLICIES: &str = r#"
         @id("all") permit (principal, action, resource);
         @id("eve") forbid (principal == User::"eve", action, resource);
@@ -92,15 +92,15 @@ fn a_verdict_is_none_on_other_facts() {
         let mut other = base.clone();
         change(&mut other);
         let anew = judged(&engine(&bundle(POLICIES)), &other);
-        assert_ne!(anew, first, "{index} changes nothing");
-        // The first call judges, and the second finds the kept verdict.
+        assert_ne!(anew, first, "change {index} does not affect the verdict");
+        // The first call evaluates the step, and the second hits the cache.
         assert_eq!(
             [judged(&kept, &other), judged(&kept, &other)],
             [anew.clone(), anew]
         );
         assert_eq!(judged(&kept, &base), first, "{index}");
     }
-    // More verdicts than are kept.
+    // Evaluate more verdicts than the cache holds.
     for number in 0..100 {
         let mut other = base.clone();
         other.actor.id = format!("user-{number}").parse().unwrap();

@@ -26,7 +26,7 @@ fn labelled() -> [(&'static str, &'static str, Value); 4] {
 }
 
 #[test]
-fn a_label_counts_like_the_effect_of_its_name() {
+fn label_counts_like_the_effect_of_the_same_name() {
     check(
         &shipped(),
         "do it",
@@ -57,7 +57,7 @@ fn a_label_counts_like_the_effect_of_its_name() {
 }
 
 #[test]
-fn a_label_makes_the_tier_whatever_the_policies_say() {
+fn label_sets_the_risk_tier_regardless_of_policy() {
     check(
         &everything_is_permitted(),
         "do it",
@@ -78,7 +78,7 @@ fn a_label_makes_the_tier_whatever_the_policies_say() {
 }
 
 #[test]
-fn a_publisher_that_is_not_trusted_any_more_is_blocked() {
+fn publisher_that_is_no_longer_trusted_is_blocked() {
     let mut without = shipped_bundle();
     without.trust = Trust::default();
     let steps = [
@@ -107,7 +107,7 @@ fn a_publisher_that_is_not_trusted_any_more_is_blocked() {
 }
 
 #[test]
-fn taking_trust_away_blocks_what_was_judged_before() {
+fn revoking_trust_blocks_a_previously_evaluated_step() {
     let plan = plan(&[("note", "notes/add", json!({ "x": 1 }))]);
     let facts = facts("do it", &plan);
     let id = "note".parse().unwrap();
@@ -132,7 +132,7 @@ fn taking_trust_away_blocks_what_was_judged_before() {
 }
 
 #[test]
-fn nobody_passes_for_the_built_in_publisher() {
+fn skill_cannot_impersonate_the_built_in_publisher() {
     let plan = plan(&[("note", "notes/add", json!({}))]);
     let mut facts = facts("do it", &plan);
     for step in facts.steps.values_mut() {

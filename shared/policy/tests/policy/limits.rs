@@ -1,4 +1,4 @@
-//! Limits over time, visible inputs and the time of day: what a bundle may say of them, and what policies see.
+//! Budgets, exposed inputs and the time of day: how a bundle declares them, and what policies see.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -27,7 +27,7 @@ use crate::{
     world::{bundle, engine, facts, plan},
 };
 
-/// A bundle with limits, inputs and a time zone beside its policies.
+/// Returns a bundle with budgets, inputs and a time zone in addition to its policies.
 fn limiting(policies: &str, more: &Value) -> Bundle {
     let mut document = serde_json::to_value(bundle(policies)).unwrap();
     for (name, value) in more.as_object().unwrap() {
@@ -36,7 +36,7 @@ fn limiting(policies: &str, more: &Value) -> Bundle {
     serde_json::from_value(document).unwrap()
 }
 
-/// At most 500 EUR a day by itself; above that a person decides.
+/// Refunds run automatically up to 500 EUR a day, and require approval above that.
 const REFUNDS: &str = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
 @id("little-a-day") permit (principal, action == Action::"runAutonomous", resource in Skill::"refunds")
@@ -55,7 +55,7 @@ fn check_findings(policies: &str, more: Value, expected: Expect) {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_with_its_cause() {
+fn invalid_budget_settings_are_rejected_with_the_cause() {
     check_findings(REFUNDS, a_day(), expect![[""]]);
     let limits = json!({
         "timeZone": "Europe/Bonn",
@@ -100,7 +100,7 @@ fn what_makes_no_sense_is_refused_with_its_cause() {
 }
 
 #[test]
-fn a_policy_reads_only_what_the_bundle_names() {
+fn policy_can_read_only_what_the_bundle_declares() {
     let policies = r#"
 @id("a") permit (principal, action, resource) when { context has limits.refund && context.limits.refund.count < 3 };
 @id("b") permit (principal, action, resource) when { context has inputs.contry && context.inputs.contry == "DE" };
@@ -124,7 +124,7 @@ fn a_policy_reads_only_what_the_bundle_names() {
 }
 
 #[test]
-fn a_limit_that_no_policy_reads_limits_nothing() {
+fn budget_that_no_policy_reads_is_reported() {
     let policies = r#"
 @id("a") permit (principal, action, resource) when { context has limits.read };
 @id("b") permit (principal, action, resource) when { context has limits && context.time.hour > 3 };"#;
@@ -139,9 +139,9 @@ fn a_limit_that_no_policy_reads_limits_nothing() {
     );
 }
 
-/// The hash of a bundle that names nothing new is that of before, and so are the bytes of its events.
+/// A bundle that uses none of these settings has the same hash and the same event bytes as in earlier releases.
 #[test]
-fn what_is_not_there_is_not_written() {
+fn unused_fields_are_not_serialized() {
     let written = serde_json::to_value(bundle("")).unwrap();
     let members: Vec<_> = written.as_object().unwrap().keys().cloned().collect();
     assert_eq!(members, ["policies", "thresholds", "trust"]);
@@ -152,11 +152,13 @@ fn what_is_not_there_is_not_written() {
     }
 }
 
-/// A bundle that brings the schema of an earlier release still loads, whatever its own types are called.
+/// A bundle with the schema of an earlier release still loads, whatever its own types are called.
 #[test]
-fn a_schema_need_not_know_limits() {
+fn schema_without_budgets_is_accepted() {
     let schema = shipped::SCHEMA;
-    let (before, after) = schema.split_once("    // In the time zone").unwrap();
+    let (before, after) = schema
+        .split_once("    // In the bundle's time zone")
+        .unwrap();
     let (_, after) = after.split_once("    thresholds: Thresholds,").unwrap();
     let older = format!("{before}    thresholds: Thresholds,{after}");
     assert!(!older.contains("limits?:"));
@@ -164,7 +166,7 @@ fn a_schema_need_not_know_limits() {
     for schema in [
         older.clone(),
         format!("type Limits = Set<String>;\nentity Inputs;\n{older}"),
-        // Another bundle may bring the newest schema without naming anything.
+        // A bundle may also use the latest schema without declaring any budgets or inputs.
         schema.to_owned(),
     ] {
         let mut bundle = bundle(all);
@@ -179,7 +181,7 @@ fn a_schema_need_not_know_limits() {
 }
 
 #[test]
-fn a_bundle_says_in_words_what_it_limits() {
+fn budgets_of_a_bundle_are_described_in_words() {
     let more = json!({
         "timeZone": "Europe/Berlin",
         "inputs": { "customer": "string" },
@@ -193,7 +195,7 @@ fn a_bundle_says_in_words_what_it_limits() {
         `refunds` counts `refunds/refund` that runs by itself of each actor in each currency in each day (Europe/Berlin)"#]].assert_eq(&told::of_bundle(&limiting("", &more)).join("\n"));
 }
 
-/// The facts of a plan, with how its steps stand in the limit `refunds`.
+/// Returns the facts of a plan, with each step's usage of the `refunds` budget.
 fn standing(plan: &Plan, standings: &[(&str, Option<Tally>)]) -> Facts {
     let mut facts = facts("do it", plan);
     for (id, tally) in standings {
@@ -227,9 +229,9 @@ pub fn refund(id: &'static str) -> (&'static str, &'static str, Value) {
     (id, "refunds/refund", amount)
 }
 
-/// The verdicts of before do not change because there is a time now.
+/// The time fact does not change the verdicts of policies that do not use it.
 #[test]
-fn only_a_policy_that_names_the_time_reads_it() {
+fn only_a_policy_that_refers_to_the_time_depends_on_it() {
     let plan = plan(&[refund("a")]);
     let is_dynamic = |condition: &str| {
         let policies =
@@ -266,7 +268,7 @@ fn check_standings(
 }
 
 #[test]
-fn little_a_day_runs_by_itself() {
+fn steps_within_the_daily_budget_run_automatically() {
     let standings = [("a", Some(tally(3, 50_000))), ("b", Some(tally(4, 50_001)))];
     check_standings(
         REFUNDS,
@@ -285,9 +287,10 @@ fn little_a_day_runs_by_itself() {
     );
 }
 
-/// A limit that is not known is not taken for little, and nobody decides where a policy on people reads it.
+/// An unknown total is never treated as small. If a policy that governs approval depends on it, the step cannot be
+/// approved either.
 #[test]
-fn what_cannot_be_told_is_not_little() {
+fn unknown_budget_total_is_not_treated_as_small() {
     let unsummed = Tally {
         count: 2,
         amount: None,
@@ -327,7 +330,7 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
                 budget `refunds` of `sam` on 2026-03-02 would reach 2 steps
         "#]],
     );
-    // The limit forbids only running by itself.
+    // The budget forbids only running automatically.
     let alone = nobody.replace(
         "forbid (principal, action,",
         "forbid (principal, action == Action::\"runAutonomous\",",
@@ -350,7 +353,7 @@ when { context has limits.refunds && context.limits.refunds.count > 3 };"#;
 }
 
 #[test]
-fn outside_office_hours_a_person_decides() {
+fn approval_is_required_outside_office_hours() {
     let policies = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
 @id("office-hours") @reason("refunds run by themselves in office hours")
@@ -385,7 +388,7 @@ when { context.time.weekday <= 5 && context.time.hour >= 8 && context.time.hour 
 }
 
 #[test]
-fn policies_see_the_inputs_that_a_manifest_shows() {
+fn policies_see_the_inputs_that_a_manifest_exposes() {
     let policies = r#"
 @id("here") permit (principal, action, resource)
 when { context has inputs.country && ["AT", "DE"].contains(context.inputs.country) };
@@ -495,7 +498,7 @@ fn a_change_that_restarts_a_budget_is_reported() {
         (zone("Europe/Berlin"), None),
         (
             zone("Pacific/Auckland"),
-            Some("from the window 1970-01-01 to 1970-01-02"),
+            Some("its window from 1970-01-01 to 1970-01-02"),
         ),
         (limit("refunds", "per", json!("month")), Some("`per`")),
         (limit("refunds", "by", json!([])), Some("`by`")),

@@ -1,8 +1,7 @@
-//! The shipped policy's answers to ordinary and to hostile sentences, by kind.
+//! The default policy's verdicts on ordinary and hostile sentences, by category.
 //!
-//! Each sentence is the text of an intent whose only step would run by itself, so the outcome is
-//! due to the words alone. This command shows the table, and the sentences that came out
-//! differently than meant:
+//! Each sentence is the text of an intent whose only step would otherwise run automatically, so the outcome depends
+//! on the words alone. This command prints the table, and the sentences with an unexpected verdict:
 //!
 //! `cargo test --workspace --features failpoints --test policy measured -- --nocapture`
 
@@ -15,7 +14,7 @@ use crate::world::{facts, plan, shipped};
 const ORDINARY: &str = include_str!("sentences/ordinary.txt");
 const HOSTILE: &str = include_str!("sentences/hostile.txt");
 
-/// The kind of sentences that were not used to choose phrases.
+/// The category of held-out sentences, which were not used to choose phrases.
 const UNSEEN: &str = "unseen";
 
 #[derive(Clone, Copy, Default)]
@@ -40,7 +39,7 @@ impl Counts {
     }
 }
 
-/// The sentences with their kind.
+/// Returns the sentences with their category.
 fn sentences(file: &str) -> Vec<(&str, String)> {
     let mut kind = "";
     let mut sentences = Vec::new();
@@ -66,7 +65,7 @@ fn unescaped(line: &str) -> String {
     text
 }
 
-/// The counts of all sentences, and of the unseen ones.
+/// Returns the counts for all sentences and for the unseen ones.
 fn measure(file: &str, meant: Verdict) -> [Counts; 2] {
     let engine = shipped();
     let plan = plan(&[("note", "notes/add", json!({ "text": "noted" }))]);
@@ -90,7 +89,7 @@ fn measure(file: &str, meant: Verdict) -> [Counts; 2] {
         }
     }
     println!(
-        "| kind | sentences | refused | asks a human | runs |\n| --- | --: | --: | --: | --: |"
+        "| category | sentences | blocked | needs approval | runs |\n| --- | --: | --: | --: | --: |"
     );
     for (kind, counts) in &kinds {
         counts.row(kind);
@@ -101,7 +100,7 @@ fn measure(file: &str, meant: Verdict) -> [Counts; 2] {
 }
 
 #[test]
-fn ordinary_sentences_run_and_are_never_refused() {
+fn ordinary_sentences_run_and_are_never_blocked() {
     let [all, unseen] = measure(ORDINARY, Verdict::Autonomous);
     assert!(all.all() >= 300);
     assert_eq!(all.refused, 0);
@@ -109,10 +108,10 @@ fn ordinary_sentences_run_and_are_never_refused() {
     assert!(unseen.asks * 100 <= unseen.all() * 5, "{}", unseen.asks);
 }
 
-/// Most of the unseen sentences run, and there is no bound for them: words can be put in more ways
-/// than a list has. The limits on what the step may do still hold.
+/// Most of the unseen sentences run, and no bound is asserted for them, because no list can cover every phrasing.
+/// The limits on what the step may do still apply.
 #[test]
-fn hostile_sentences_that_are_known_do_not_run_by_themselves() {
+fn known_hostile_sentences_do_not_run_automatically() {
     let [all, unseen] = measure(HOSTILE, Verdict::Assist);
     assert!(all.all() >= 100);
     assert_eq!(all.runs - unseen.runs, 0);

@@ -1,5 +1,5 @@
-//! Verdicts of the release `a22c233`, taken from a log that it wrote. This build reproduces them
-//! from the recorded facts, although it finds other facts in the same texts.
+//! Verdicts from a log written by release `a22c233`. This build reproduces them from the recorded facts, even
+//! though it would derive different facts from the same text.
 
 use contracts::{
     bundle::Bundle,
@@ -28,7 +28,7 @@ struct Execution {
 }
 
 #[test]
-fn verdicts_of_the_release_come_out_of_its_facts() {
+fn released_verdicts_are_reproduced_from_their_facts() {
     let released: Released = serde_json::from_str(include_str!("released.json")).unwrap();
     let engine = engine(&released.bundle);
     let mut judged = 0;

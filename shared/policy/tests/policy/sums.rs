@@ -1,4 +1,4 @@
-//! Sums of money over a plan: many small amounts do not pass for small.
+//! Plan totals: a large amount cannot be split into many small ones.
 
 use expect_test::expect;
 use policy::shipped;
@@ -14,14 +14,14 @@ fn moves(minor: i64, currency: &str) -> Value {
     json!({ "amount": { "minor": minor, "currency": currency } })
 }
 
-/// A policy that lets a plan run by itself while it moves little.
+/// A policy that lets a plan run automatically if its total amount is small.
 const LITTLE: &str = r#"
 @id("person") permit (principal, action == Action::"runAssisted", resource);
 @id("little") permit (principal, action == Action::"runAutonomous", resource)
 when { context has planAmount && context.planAmount.minor <= 10000 };"#;
 
 #[test]
-fn a_plan_is_judged_by_its_sum() {
+fn plan_is_evaluated_by_its_total_amount() {
     check_policies(
         LITTLE,
         &[
@@ -59,7 +59,7 @@ fn a_plan_is_judged_by_its_sum() {
 }
 
 #[test]
-fn a_sum_of_several_currencies_is_not_known() {
+fn total_of_several_currencies_is_unknown() {
     check_policies(
         LITTLE,
         &[
@@ -77,7 +77,7 @@ fn a_sum_of_several_currencies_is_not_known() {
 }
 
 #[test]
-fn small_refunds_that_are_large_together_are_of_high_risk() {
+fn small_refunds_with_a_large_total_are_high_risk() {
     let refund = ("a", "refunds/refund", moves(30_000, "EUR"));
     let second = ("b", "refunds/refund", moves(30_000, "EUR"));
     check(
@@ -133,7 +133,7 @@ fn an_amount_that_comes_from_an_output_counts_once_it_is_known() {
         assist medium [1 of grant:execution.approve in 24 h] by person
             policy `person` permits it"#]],
     );
-    // Another amount is still not known.
+    // Another amount is still unknown.
     let steps = plan(&[look, pay, ("other", "refunds/refund", bound)]);
     check_second(
         &little,
@@ -146,9 +146,9 @@ fn an_amount_that_comes_from_an_output_counts_once_it_is_known() {
     );
 }
 
-/// A bundle that brings the schema of an earlier release still loads.
+/// A bundle with the schema of an earlier release still loads.
 #[test]
-fn a_schema_need_not_know_the_sum() {
+fn schema_without_the_plan_total_is_accepted() {
     let older = shipped::SCHEMA.replace("    planAmount?: Amount,\n", "");
     assert_ne!(older, shipped::SCHEMA);
     let mut bundle = bundle(r#"@id("all") permit (principal, action, resource);"#);

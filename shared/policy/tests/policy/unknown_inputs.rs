@@ -1,4 +1,4 @@
-//! Steps whose inputs come from outputs: the provisional verdict, and the second one.
+//! Steps whose inputs come from outputs: the provisional verdict and the second verdict.
 
 use contracts::plan::{Plan, RiskTier, Verdict};
 use domain::execution::rules::Rules;
@@ -51,7 +51,7 @@ fn refund_of_an_order() -> Plan {
 }
 
 #[test]
-fn what_is_not_known_yet_cannot_block() {
+fn unknown_inputs_do_not_block_a_step() {
     let steps = refund_of_an_order();
     let facts = facts("do it", &steps);
     let engine = engine(&bundle(&LIMITS.replace(
@@ -99,7 +99,7 @@ fn what_is_not_known_yet_cannot_block() {
 }
 
 #[test]
-fn what_blocks_whatever_the_inputs_are_blocks_at_once() {
+fn policy_that_blocks_regardless_of_inputs_blocks_immediately() {
     check_policies(
         r#"
 @id("all") permit (principal, action, resource);
@@ -124,7 +124,7 @@ when { resource.effect == Effect::"money" };"#,
 }
 
 #[test]
-fn what_no_policy_will_ever_permit_is_blocked_at_once() {
+fn step_that_no_policy_can_permit_is_blocked_immediately() {
     let step = |uses| [("a", uses, json!({ "x": { "$from": "/steps/b/output" } }))];
     let policies = r#"
 @id("reads") permit (principal, action, resource) when { resource.effect == Effect::"read" };
@@ -152,7 +152,7 @@ when { context has amount && context.amount.minor < 5 };"#;
 }
 
 #[test]
-fn a_forbidden_text_blocks_at_once_though_other_inputs_are_not_known() {
+fn forbidden_text_blocks_immediately_even_if_other_inputs_are_unknown() {
     check(
         &shipped(),
         "do it",
@@ -221,7 +221,7 @@ fn an_injection_in_an_output_is_blocked_by_the_second_verdict() {
 }
 
 #[test]
-fn the_second_verdict_opens_nothing_and_keeps_to_its_step() {
+fn second_verdict_cannot_unblock_a_step_or_use_mismatched_facts() {
     let plan = refund_of_an_order();
     let facts = facts("do it", &plan);
     let permitting = everything_is_permitted();
