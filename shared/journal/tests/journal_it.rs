@@ -125,50 +125,50 @@ macro_rules! grouped {
 
 conform! {
     appending:
-        of_64_writers_of_one_version_one_wins
-        an_append_that_is_repeated_is_recognised_by_its_bytes
-        the_same_event_id_of_another_writer_is_a_conflict
+        exactly_one_of_64_concurrent_writers_of_a_version_wins
+        a_repeated_append_is_recognized_by_its_bytes
+        the_same_event_id_from_another_writer_is_a_conflict
         the_same_event_id_in_two_workspaces_is_two_events
-        a_first_version_is_refused_where_later_ones_are
-        several_events_are_stored_up_to_the_first_that_is_refused
-        no_event_is_stored_behind_one_that_is_refused
-        no_event_but_the_first_is_begun_too_late
+        a_first_version_is_rejected_if_later_versions_exist
+        a_multi_event_append_stops_at_the_first_conflict
+        no_event_is_stored_after_a_rejected_one
+        only_the_first_event_is_sent_after_the_deadline
         an_aggregate_of_2000_events_loads
-        a_history_is_read_in_pages_of_some_events_and_bytes
-        many_large_histories_are_read_at_once
-        an_unknown_aggregate_is_empty_for_certain
+        history_pages_are_limited_in_events_and_bytes
+        many_large_histories_can_be_read_concurrently
+        an_unknown_aggregate_has_an_empty_history
         a_confirmed_read_has_the_last_event
-        what_was_before_an_event_is_all_of_it_or_less
-        a_hole_and_a_broken_chain_are_faults
+        before_returns_a_prefix_of_the_preceding_events
+        a_gap_and_a_broken_chain_are_reported_as_corruption
         an_event_of_a_newer_version_is_not_poison
-        a_large_payload_is_kept_apart_and_comes_back
-        objects_are_kept_under_their_digest;
+        a_large_payload_round_trips_through_the_object_store
+        objects_are_stored_under_their_digest;
     archiving:
-        an_aggregate_loads_whole_wherever_the_boundary_is
-        what_is_nowhere_is_in_no_tier
-        pages_go_from_one_tier_to_the_other
-        reading_goes_through_both_tiers_and_leaves_nothing_out
-        a_tail_begins_in_the_archive_and_goes_on_live
-        an_append_on_a_purged_version_is_stored_and_found_out;
+        an_aggregate_loads_completely_wherever_the_tier_boundary_is
+        an_unknown_aggregate_is_found_in_neither_tier
+        paging_crosses_the_tier_boundary
+        reading_covers_both_tiers_without_gaps
+        a_tail_starts_in_the_archive_and_continues_live
+        an_append_on_a_purged_version_is_stored_and_detected_as_a_fork;
     consuming:
-        only_the_events_asked_for_are_delivered
-        what_is_acknowledged_never_comes_again
-        what_is_not_acknowledged_comes_again_after_a_while
-        work_in_progress_does_not_come_again
-        what_is_given_back_comes_again_after_its_delay
-        a_clean_stop_gives_everything_back_at_once
-        a_consumer_says_what_it_holds_and_what_is_left
+        only_the_subscribed_events_are_delivered
+        an_acknowledged_message_is_never_redelivered
+        an_unacknowledged_message_is_redelivered_after_ack_wait
+        a_message_in_progress_is_not_redelivered
+        a_released_message_is_redelivered_after_its_delay
+        a_clean_stop_releases_all_messages_immediately
+        a_consumer_reports_its_unacknowledged_and_pending_messages
         two_processes_share_the_work
         an_undecodable_message_is_delivered_as_such;
     following:
-        reading_goes_on_from_a_position
-        what_is_read_and_followed_says_when_the_broker_stored_it
-        a_tail_shows_what_was_and_what_comes
-        a_stream_that_is_longer_than_what_is_taken_at_once_comes_whole_and_alone
-        a_tail_holds_so_many_bytes_and_the_rest_waits_in_the_log
+        reading_resumes_from_a_position
+        reads_and_tails_include_the_broker_timestamp
+        a_tail_delivers_existing_and_new_events
+        a_stream_tail_delivers_only_its_stream_completely_across_batches
+        a_tail_buffers_a_limited_number_of_bytes
         a_tail_of_one_aggregate_shows_nothing_else
-        a_tail_beyond_the_end_is_refused
-        a_request_is_answered_by_one_of_those_who_serve;
+        a_tail_beyond_the_end_is_rejected
+        a_request_is_handled_by_one_of_the_responders;
     latest:
         the_last_events_are_read_without_the_history;
     waking:

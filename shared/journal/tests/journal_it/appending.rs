@@ -28,7 +28,7 @@ use crate::{
     world::World,
 };
 
-pub async fn of_64_writers_of_one_version_one_wins(world: &World) {
+pub async fn exactly_one_of_64_concurrent_writers_of_a_version_wins(world: &World) {
     let aggregate = execution();
     let mut head = None;
     let journals = [world.journal().await, world.journal().await];
@@ -54,7 +54,7 @@ pub async fn of_64_writers_of_one_version_one_wins(world: &World) {
     }
 }
 
-pub async fn an_append_that_is_repeated_is_recognised_by_its_bytes(world: &World) {
+pub async fn a_repeated_append_is_recognized_by_its_bytes(world: &World) {
     let (journal, other) = (world.journal().await, world.journal().await);
     let aggregate = execution();
     let events = history(&aggregate, 3);
@@ -75,7 +75,7 @@ pub async fn an_append_that_is_repeated_is_recognised_by_its_bytes(world: &World
     assert_eq!(stored[0].0, again);
 }
 
-pub async fn the_same_event_id_of_another_writer_is_a_conflict(world: &World) {
+pub async fn the_same_event_id_from_another_writer_is_a_conflict(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     let cause = EventId::of(Uuid::new_v4());
@@ -113,7 +113,7 @@ pub async fn the_same_event_id_in_two_workspaces_is_two_events(world: &World) {
     assert_eq!(ids[0], ids[1]);
 }
 
-pub async fn a_first_version_is_refused_where_later_ones_are(world: &World) {
+pub async fn a_first_version_is_rejected_if_later_versions_exist(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     let events = history(&aggregate, 2);
@@ -122,7 +122,7 @@ pub async fn a_first_version_is_refused_where_later_ones_are(world: &World) {
     assert!(matches!(refused, Err(AppendError::Conflict { .. })));
 }
 
-pub async fn several_events_are_stored_up_to_the_first_that_is_refused(world: &World) {
+pub async fn a_multi_event_append_stops_at_the_first_conflict(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     let events = history(&aggregate, 4);
@@ -137,7 +137,7 @@ pub async fn several_events_are_stored_up_to_the_first_that_is_refused(world: &W
 }
 
 /// When the events are pipelined, the later ones may reach the broker before the rejection is received.
-pub async fn no_event_is_stored_behind_one_that_is_refused(world: &World) {
+pub async fn no_event_is_stored_after_a_rejected_one(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     let stream = journal.stream_count().stream_of(&aggregate);
@@ -164,7 +164,7 @@ async fn count(journal: &dyn Journal, aggregate: &AggregateId) -> usize {
         .len()
 }
 
-pub async fn no_event_but_the_first_is_begun_too_late(world: &World) {
+pub async fn only_the_first_event_is_sent_after_the_deadline(world: &World) {
     let journal = world.journal().await;
     let events = history(&execution(), 3);
     let over = Some(Instant::now());
@@ -191,7 +191,7 @@ pub async fn an_aggregate_of_2000_events_loads(world: &World) {
     assert_eq!((position, head.version), (written[1999], 2000));
 }
 
-pub async fn an_unknown_aggregate_is_empty_for_certain(world: &World) {
+pub async fn an_unknown_aggregate_has_an_empty_history(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     assert!(
@@ -233,7 +233,7 @@ pub async fn a_confirmed_read_has_the_last_event(world: &World) {
     }
 }
 
-pub async fn what_was_before_an_event_is_all_of_it_or_less(world: &World) {
+pub async fn before_returns_a_prefix_of_the_preceding_events(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     append_each(&*journal, &history(&aggregate, 40)).await;
@@ -261,7 +261,7 @@ pub async fn what_was_before_an_event_is_all_of_it_or_less(world: &World) {
     }
 }
 
-pub async fn a_hole_and_a_broken_chain_are_faults(world: &World) {
+pub async fn a_gap_and_a_broken_chain_are_reported_as_corruption(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     let events = history(&aggregate, 4);
@@ -313,7 +313,7 @@ async fn by_pages(
     }
 }
 
-pub async fn a_history_is_read_in_pages_of_some_events_and_bytes(world: &World) {
+pub async fn history_pages_are_limited_in_events_and_bytes(world: &World) {
     let journal = world.journal().await;
     let unknown = journal.page(&execution(), None).await.unwrap();
     assert!(unknown.events.is_empty() && unknown.is_last);
@@ -370,7 +370,7 @@ pub async fn a_history_is_read_in_pages_of_some_events_and_bytes(world: &World) 
 
 /// The broker closes a connection that has more than 64 MiB pending. A verifier that reads the histories for all
 /// steps of one plan could reach this limit.
-pub async fn many_large_histories_are_read_at_once(world: &World) {
+pub async fn many_large_histories_can_be_read_concurrently(world: &World) {
     let journal = world.journal().await;
     let (large, text) = (execution(), "x".repeat(200_000));
     let (mut head, mut envelopes) = (None::<Head>, Vec::new());
@@ -402,7 +402,7 @@ pub async fn an_event_of_a_newer_version_is_not_poison(world: &World) {
     assert!(matches!(newer, LoadError::Newer { .. }));
 }
 
-pub async fn a_large_payload_is_kept_apart_and_comes_back(world: &World) {
+pub async fn a_large_payload_round_trips_through_the_object_store(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     let text = "x".repeat(1_300_000);
@@ -435,7 +435,7 @@ pub async fn a_large_payload_is_kept_apart_and_comes_back(world: &World) {
     assert!(matches!(refused, Err(AppendError::NotClaimChecked { .. })));
 }
 
-pub async fn objects_are_kept_under_their_digest(world: &World) {
+pub async fn objects_are_stored_under_their_digest(world: &World) {
     let journal = world.journal().await;
     let seed = Uuid::new_v4().into_bytes();
     let bytes: Bytes = seed.iter().copied().cycle().take(3_000_001).collect();

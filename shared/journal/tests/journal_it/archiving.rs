@@ -72,7 +72,7 @@ async fn loaded(journal: &dyn Journal, aggregate: &AggregateId, read: Read) -> V
     events.into_iter().map(|(position, _)| position).collect()
 }
 
-pub async fn an_aggregate_loads_whole_wherever_the_boundary_is(world: &World) {
+pub async fn an_aggregate_loads_completely_wherever_the_tier_boundary_is(world: &World) {
     let journal = world.journal().await;
     for archived in [1, 3, 5] {
         let (aggregate, positions) = split(world, 5, archived).await;
@@ -94,7 +94,7 @@ pub async fn an_aggregate_loads_whole_wherever_the_boundary_is(world: &World) {
     }
 }
 
-pub async fn what_is_nowhere_is_in_no_tier(world: &World) {
+pub async fn an_unknown_aggregate_is_found_in_neither_tier(world: &World) {
     let journal = world.journal().await;
     let (_, positions) = split(world, 2, 1).await;
     let unknown = execution_in(&*journal, positions[0].stream);
@@ -111,7 +111,7 @@ pub async fn what_is_nowhere_is_in_no_tier(world: &World) {
     assert!(journal.exists(&unknown).await.unwrap());
 }
 
-pub async fn pages_go_from_one_tier_to_the_other(world: &World) {
+pub async fn paging_crosses_the_tier_boundary(world: &World) {
     let journal = world.journal().await;
     for (events, archived) in [(150, 100), (70, 70), (3, 2)] {
         let (aggregate, positions) = split(world, events, archived).await;
@@ -132,7 +132,7 @@ pub async fn pages_go_from_one_tier_to_the_other(world: &World) {
     }
 }
 
-pub async fn reading_goes_through_both_tiers_and_leaves_nothing_out(world: &World) {
+pub async fn reading_covers_both_tiers_without_gaps(world: &World) {
     let journal = world.journal().await;
     let (_, positions) = split(world, 6, 4).await;
     let stream = positions[0].stream;
@@ -165,7 +165,7 @@ async fn takes(tail: &mut dyn Tail, events: usize) -> Vec<Position> {
     seen
 }
 
-pub async fn a_tail_begins_in_the_archive_and_goes_on_live(world: &World) {
+pub async fn a_tail_starts_in_the_archive_and_continues_live(world: &World) {
     let journal = world.journal().await;
     let (aggregate, positions) = split(world, 6, 4).await;
     let stream = positions[0].stream;
@@ -200,7 +200,7 @@ pub async fn a_tail_begins_in_the_archive_and_goes_on_live(world: &World) {
 
 /// The optimistic concurrency check passes again once a version has been purged (`services/README.md`,
 /// "Appending"). This is why writers never append on a stale fold.
-pub async fn an_append_on_a_purged_version_is_stored_and_found_out(world: &World) {
+pub async fn an_append_on_a_purged_version_is_stored_and_detected_as_a_fork(world: &World) {
     let journal = world.journal().await;
     let (aggregate, positions) = split(world, 4, 3).await;
     let events = journal.load(&aggregate, Read::Confirmed).await.unwrap();

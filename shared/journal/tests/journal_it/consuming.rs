@@ -111,7 +111,7 @@ async fn the_backlog_is_counted_on_a_server() {
     what_waits_to_be_begun(World::one_server(4).await).await;
 }
 
-pub async fn only_the_events_asked_for_are_delivered(world: &World) {
+pub async fn only_the_subscribed_events_are_delivered(world: &World) {
     let journal = world.journal().await;
     let mut deliveries = journal.consume(spec(Service::Planner)).await.unwrap();
     let aggregates = [execution(), execution(), skill()];
@@ -149,7 +149,7 @@ pub async fn only_the_events_asked_for_are_delivered(world: &World) {
     nothing(world, next_of(&mut deliveries, &aggregates)).await;
 }
 
-pub async fn what_is_acknowledged_never_comes_again(world: &World) {
+pub async fn an_acknowledged_message_is_never_redelivered(world: &World) {
     let journal = world.journal().await;
     let spec = spec(Service::Planner).ack_wait(SHORT_ACK_WAIT);
     let mut deliveries = journal.consume(spec.clone()).await.unwrap();
@@ -162,7 +162,7 @@ pub async fn what_is_acknowledged_never_comes_again(world: &World) {
     nothing(world, next_of(&mut again, &aggregate)).await;
 }
 
-pub async fn what_is_not_acknowledged_comes_again_after_a_while(world: &World) {
+pub async fn an_unacknowledged_message_is_redelivered_after_ack_wait(world: &World) {
     let journal = world.journal().await;
     let spec = spec(Service::Verifier).ack_wait(SHORT_ACK_WAIT);
     let mut crashed = journal.consume(spec.clone()).await.unwrap();
@@ -186,7 +186,7 @@ pub async fn what_is_not_acknowledged_comes_again_after_a_while(world: &World) {
     second.handle.ack().await.unwrap();
 }
 
-pub async fn work_in_progress_does_not_come_again(world: &World) {
+pub async fn a_message_in_progress_is_not_redelivered(world: &World) {
     let journal = world.journal().await;
     let spec = spec(Service::Executor).ack_wait(SHORT_ACK_WAIT);
     let mut deliveries = journal.consume(spec).await.unwrap();
@@ -207,7 +207,7 @@ pub async fn work_in_progress_does_not_come_again(world: &World) {
     first.handle.ack().await.unwrap();
 }
 
-pub async fn what_is_given_back_comes_again_after_its_delay(world: &World) {
+pub async fn a_released_message_is_redelivered_after_its_delay(world: &World) {
     let delay = Duration::from_millis(700);
     let journal = world.journal().await;
     let mut deliveries = journal.consume(spec(Service::Planner)).await.unwrap();
@@ -221,7 +221,7 @@ pub async fn what_is_given_back_comes_again_after_its_delay(world: &World) {
     second.handle.ack().await.unwrap();
 }
 
-pub async fn a_clean_stop_gives_everything_back_at_once(world: &World) {
+pub async fn a_clean_stop_releases_all_messages_immediately(world: &World) {
     let journal = world.journal().await;
     // Use a long `ack_wait`, so that an early redelivery proves that the messages were released.
     let spec = spec(Service::Verifier).ack_wait(Duration::from_mins(1));
@@ -251,7 +251,7 @@ pub async fn a_clean_stop_gives_everything_back_at_once(world: &World) {
     assert!(!again.contains_key(aggregate_of(&done).unwrap()));
 }
 
-pub async fn a_consumer_says_what_it_holds_and_what_is_left(world: &World) {
+pub async fn a_consumer_reports_its_unacknowledged_and_pending_messages(world: &World) {
     let journal = world.journal().await;
     let mut deliveries = journal.consume(spec(Service::Planner)).await.unwrap();
     let unanswered = deliveries.unanswered();

@@ -30,7 +30,7 @@ async fn end(journal: &dyn Journal) -> Positions {
     end
 }
 
-pub async fn reading_goes_on_from_a_position(world: &World) {
+pub async fn reading_resumes_from_a_position(world: &World) {
     let journal = world.journal().await;
     let aggregate = execution();
     let stream = journal.stream_count().stream_of(&aggregate);
@@ -56,7 +56,7 @@ pub async fn reading_goes_on_from_a_position(world: &World) {
     assert!(journal.read(stream, after, 10).await.unwrap().is_empty());
 }
 
-pub async fn what_is_read_and_followed_says_when_the_broker_stored_it(world: &World) {
+pub async fn reads_and_tails_include_the_broker_timestamp(world: &World) {
     /// The precision of the broker's timestamps. All servers of a test share one clock.
     const PRECISION_MS: u64 = 1;
     let journal = world.journal().await;
@@ -84,7 +84,7 @@ pub async fn what_is_read_and_followed_says_when_the_broker_stored_it(world: &Wo
     }
 }
 
-pub async fn a_tail_shows_what_was_and_what_comes(world: &World) {
+pub async fn a_tail_delivers_existing_and_new_events(world: &World) {
     let journal = world.journal().await;
     let from = end(&*journal).await;
     let (one, other) = (execution(), skill());
@@ -118,9 +118,7 @@ pub async fn a_tail_shows_what_was_and_what_comes(world: &World) {
     nothing(world, tail.next()).await;
 }
 
-pub async fn a_stream_that_is_longer_than_what_is_taken_at_once_comes_whole_and_alone(
-    world: &World,
-) {
+pub async fn a_stream_tail_delivers_only_its_stream_completely_across_batches(world: &World) {
     const AGGREGATES: usize = 60;
     let journal = world.journal().await;
     let from = end(&*journal).await;
@@ -150,7 +148,7 @@ pub async fn a_stream_that_is_longer_than_what_is_taken_at_once_comes_whole_and_
 }
 
 /// More data is pending than the tail may buffer, and no event is lost.
-pub async fn a_tail_holds_so_many_bytes_and_the_rest_waits_in_the_log(world: &World) {
+pub async fn a_tail_buffers_a_limited_number_of_bytes(world: &World) {
     /// The maximum number of bytes that a tail buffers, including message overhead.
     const HELD_BYTES_MAX: usize = 33 * 1024 * 1024;
     let journal = world.journal().await;
@@ -196,7 +194,7 @@ pub async fn a_tail_of_one_aggregate_shows_nothing_else(world: &World) {
     }
 }
 
-pub async fn a_tail_beyond_the_end_is_refused(world: &World) {
+pub async fn a_tail_beyond_the_end_is_rejected(world: &World) {
     let journal = world.journal().await;
     let mut from = end(&*journal).await;
     from.advance(Position {
@@ -209,7 +207,7 @@ pub async fn a_tail_beyond_the_end_is_refused(world: &World) {
     assert!(matches!(refused, Err(TailError::BeyondEnd { .. })));
 }
 
-pub async fn a_request_is_answered_by_one_of_those_who_serve(world: &World) {
+pub async fn a_request_is_handled_by_one_of_the_responders(world: &World) {
     let name = format!("echo.{}", Uuid::new_v4());
     let subject = skill_subject(&workspace("acme"), &name);
     let journal = world.journal().await;
