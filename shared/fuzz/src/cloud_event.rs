@@ -10,9 +10,9 @@ use crate::{Reached, message::Message};
 
 pub const PROPERTIES: &[&str] = &["structured", "batch", "binary"];
 
-/// The input has one of three forms: a JSON object that is an event, a JSON object whose member
-/// `batch` lists events, or a message in binary mode. Such a message has the value of
-/// `ce-specversion` in its first line, then headers, an empty line and a body.
+/// The input has one of three forms: a JSON object that is an event, a JSON object whose `batch` field lists
+/// events, or a message in binary mode. Such a message has the value of `ce-specversion` on its first line,
+/// followed by headers, an empty line and a body.
 pub fn holds(bytes: &[u8]) -> Reached {
     if let Ok(members) = body::sent(bytes) {
         if let Some(Value::Array(events)) = members.get("batch") {
@@ -54,13 +54,13 @@ fn binary(message: &Message<'_>) -> bool {
 fn is_taken(read: &Result<Event, Vec<Finding>>) -> bool {
     match read {
         Ok(event) => taken(event),
-        Err(findings) => assert!(!findings.is_empty(), "refused without a reason"),
+        Err(findings) => assert!(!findings.is_empty(), "rejected without a reason"),
     }
     read.is_ok()
 }
 
-/// Checks an accepted event. Its source and id can be shown and stored, and in structured mode it
-/// reads as the same event.
+/// Checks an accepted event: its source and ID are safe to display and store, and it round-trips through structured
+/// mode.
 fn taken(event: &Event) {
     for text in [event.source(), event.id()] {
         assert!(!text.trim().is_empty() && !text.contains(char::is_control));

@@ -1,4 +1,4 @@
-//! Cursors that continue a list, and the query strings of event feeds.
+//! Pagination cursors, and the query strings of event feeds.
 
 use std::collections::BTreeSet;
 
@@ -24,8 +24,7 @@ pub const PROPERTIES: &[&str] = &[
     "a place from a header",
 ];
 
-/// The input is tried as a cursor and as a query string. A second line, if there is one, is a
-/// `Last-Event-ID`.
+/// The input is parsed as a cursor and as a query string. An optional second line is a `Last-Event-ID`.
 pub fn holds(bytes: &[u8]) -> Reached {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return Reached::new();
@@ -43,8 +42,8 @@ pub fn holds(bytes: &[u8]) -> Reached {
     reached
 }
 
-/// Checks that a cursor gives back the key that it was made from, and that another list recognises
-/// it as foreign.
+/// Checks that a cursor decodes to the key that it was created from, and that another list recognizes it as
+/// foreign.
 fn a_cursor(text: &str) -> Reached {
     let mut reached = Reached::new();
     let workspace = "acme".parse().unwrap();
@@ -65,13 +64,16 @@ fn a_cursor(text: &str) -> Reached {
         assert_eq!(key, text);
         assert_eq!(other.key(&made), Some((false, key)));
     } else {
-        assert!(made.len() > 1000, "its own cursor is not read: {made}");
+        assert!(
+            made.len() > 1000,
+            "a list cannot parse its own cursor: {made}"
+        );
     }
     reached
 }
 
-/// Checks that each reader is shown exactly the events that its grants allow, and that a faulty
-/// request is faulty for every reader.
+/// Checks that each reader sees exactly the events that its grants allow, and that an invalid request is invalid
+/// for every reader.
 fn a_feed(feed: FeedName, uri: &Uri, last: Option<&str>) -> Reached {
     let of = |grants: &[Grant]| asked(feed, uri, last, grants);
     let (Some(nobody), Some(one), Some(all)) = (
@@ -83,18 +85,24 @@ fn a_feed(feed: FeedName, uri: &Uri, last: Option<&str>) -> Reached {
     };
     assert!(
         nobody.events.is_empty(),
-        "who may read nothing is shown something"
+        "a principal without read grants sees events"
     );
     let of_executions = |event: &EventName| {
         let kind = event.aggregate();
         !matches!(kind, AggregateKind::Skill | AggregateKind::Policy)
     };
     let expected: BTreeSet<_> = all.events.iter().copied().filter(of_executions).collect();
-    assert_eq!(one.events, expected, "who may read executions");
+    assert_eq!(
+        one.events, expected,
+        "the events visible with `execution.read`"
+    );
     assert_eq!([nobody.is_right, one.is_right], [all.is_right; 2]);
     let mut reached = Reached::new();
     if all.is_right {
-        assert!(!all.events.is_empty(), "who may read all is shown nothing");
+        assert!(
+            !all.events.is_empty(),
+            "a principal with all read grants sees no events"
+        );
         reached.insert("a feed");
         if let Some(after) = all.after {
             assert_eq!(after.to_string().parse(), Ok(after));
@@ -111,7 +119,7 @@ struct Shown {
     is_right: bool,
 }
 
-/// The feed that a principal with `grants` is shown. `None` if the query string cannot be parsed.
+/// Returns the feed that a principal with `grants` sees, or `None` if the query string cannot be parsed.
 fn asked(feed: FeedName, uri: &Uri, last: Option<&str>, grants: &[Grant]) -> Option<Shown> {
     let mut asked = FeedParameters::of(feed.entry(), uri).ok()?;
     let mut headers = HeaderMap::new();

@@ -1,4 +1,4 @@
-//! Drafts of plans, compiled with nothing but the built-in skills.
+//! Plan drafts, compiled with only the built-in skills.
 
 use contracts::{canonical, events::planner::PlanSource, plan::Plan};
 use domain::{
@@ -25,13 +25,14 @@ pub fn holds(bytes: &[u8]) -> Reached {
             let named = found.plan.steps.iter().map(|step| &step.uses);
             assert!(named.clone().all(|pin| found.pins.contains(pin)));
             assert!(found.plan.steps.is_sorted_by(|a, b| a.id < b.id));
-            let written = canonical::to_bytes(&draft).expect("what is in a plan is exact");
+            let written =
+                canonical::to_bytes(&draft).expect("a draft that compiles has a canonical form");
             let again = serde_json::from_slice(&written).unwrap();
             assert_eq!(compiled(&again).unwrap().hash, found.hash);
             Reached::from(["a plan"])
         }
         Err(refused) => {
-            assert!(!refused.findings.is_empty(), "refused without a reason");
+            assert!(!refused.findings.is_empty(), "rejected without a reason");
             assert!(refused.findings.is_sorted(), "{:?}", refused.findings);
             assert_eq!(compiled(&draft), Err(refused));
             Reached::new()

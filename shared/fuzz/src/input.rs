@@ -1,4 +1,4 @@
-//! Inputs of operations, as JSON or as a query string.
+//! Operation inputs, as JSON or as a query string.
 
 use contracts::{
     operations::{
@@ -16,8 +16,7 @@ pub const PROPERTIES: &[&str] = &["a body", "a query string"];
 
 const BOUNDS: [&str; 4] = ["minimum", "maximum", "minLength", "maxLength"];
 
-/// The first line names an operation. The rest is a JSON body, or a query string if it starts with
-/// `?`.
+/// The first line is the name of an operation. The rest is a JSON body, or a query string if it starts with `?`.
 pub fn holds(bytes: &[u8]) -> Reached {
     let end = bytes.iter().position(|byte| *byte == b'\n');
     let (name, rest) = bytes.split_at(end.unwrap_or(bytes.len()));
@@ -39,8 +38,8 @@ pub fn holds(bytes: &[u8]) -> Reached {
     Reached::from_iter(is_accepted.then_some(kind))
 }
 
-/// Checks that an accepted input fits the published schema, and that a refusal gives a reason.
-/// Returns whether the input was accepted.
+/// Checks that an accepted input matches the published schema, and that a rejection has a reason. Returns whether
+/// the input was accepted.
 fn accepted_is_valid(operation: OperationName, sent: &Map<String, Value>) -> bool {
     let entry = operation.entry();
     let parsed = parsed(operation, sent.clone());
@@ -49,16 +48,16 @@ fn accepted_is_valid(operation: OperationName, sent: &Map<String, Value>) -> boo
             let schema = entry.input().to_value();
             let faults = domain::schema::faults(&schema, &Value::Object(sent.clone()));
             let mut faults = faults.unwrap();
-            // Limits on size are enforced where a value is used, not where it is parsed. Tests on
-            // running services cover them.
+            // Size limits are enforced where a value is used, not where it is parsed. Tests against running
+            // services cover them.
             faults.retain(|fault| !BOUNDS.contains(&fault.keyword.as_str()));
             assert!(
                 faults.is_empty(),
-                "`{}` takes what its schema does not: {faults:?}",
+                "`{}` accepts input that violates its schema: {faults:?}",
                 entry.key
             );
         }
-        Err(problem) => assert!(!problem.findings.is_empty(), "refused without a reason"),
+        Err(problem) => assert!(!problem.findings.is_empty(), "rejected without a reason"),
     }
     parsed.is_ok()
 }

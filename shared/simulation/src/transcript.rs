@@ -1,4 +1,4 @@
-//! A history, told in words.
+//! Formats a history as a human-readable transcript.
 
 use contracts::{
     event::Event,
@@ -13,12 +13,12 @@ use contracts::{
 
 use crate::script::{Action, Again, Instance, Name, Point};
 
-/// Formats a line of a story, such as `1.250  something happened`.
+/// Formats a line of a transcript, such as `1.250  something happened`.
 pub fn line(at_ms: u64, said: &str) -> String {
     format!("{:>5}.{:03}  {said}", at_ms / 1000, at_ms % 1000)
 }
 
-/// Describes what happens to the world.
+/// Describes an injected fault.
 pub fn action(action: &Action) -> String {
     let seconds = |ms: u64| format!("{}.{:03} s", ms / 1000, ms % 1000);
     match action {
@@ -93,7 +93,7 @@ pub fn death(who: Instance, at: Point) -> String {
     format!("{who} dies {}", place(at))
 }
 
-/// Describes an event. `name` is what the story calls the execution.
+/// Describes an event. `name` is the execution's name in the script.
 pub fn event(name: Option<Name>, recorded: &Recorded) -> String {
     let aggregate = &recorded.subject.aggregate;
     let about = name.map_or_else(

@@ -1,8 +1,8 @@
-//! The connection of one process to the broker. It is the journal in memory, with everything that
-//! can happen to a message or to the process on the way.
+//! The connection from one process to the broker: the in-memory journal, wrapped with the faults that can affect a
+//! message or the process.
 //!
-//! A process that died goes on running here, but each of its calls waits for ever, so that nobody
-//! hears of it. From outside, this looks like `kill -9` at exactly the place where it happened.
+//! A killed process keeps running here, but each of its calls blocks forever, so it has no visible effect. From
+//! outside, this is equivalent to `kill -9` at exactly that point.
 
 mod deliveries;
 
@@ -50,11 +50,11 @@ use crate::{
     sea::Sea,
 };
 
-/// The time at which a request was sent. The worker gets it in a header of its own.
+/// The time at which a request was sent. The worker receives it in a dedicated header.
 #[derive(Debug, Clone, Copy)]
 pub struct Sent {
     pub at: Timestamp,
-    /// True if the sender stood still shortly before.
+    /// True if the sender was paused shortly before.
     pub was_paused: bool,
 }
 
@@ -81,10 +81,10 @@ impl Sent {
     }
 }
 
-/// The channel to the supervisor, which starts processes again.
+/// The channel to the supervisor, which restarts processes.
 pub type Supervisor = tokio::sync::mpsc::UnboundedSender<Gone>;
 
-/// A process that has ended.
+/// A process that has exited.
 #[derive(Debug, Clone, Copy)]
 pub struct Gone {
     pub who: Instance,
@@ -95,11 +95,11 @@ pub struct Gone {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
     Killed(Point),
-    /// The process was told to stop, or gave up by itself.
+    /// The process was asked to stop, or exited on its own.
     Stopped,
 }
 
-/// The kinds of calls, as far as faults distinguish them.
+/// The kinds of calls that faults distinguish.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Call {
     Append,
@@ -120,7 +120,7 @@ pub struct Line {
     sea: Arc<Sea>,
     memory: MemoryJournal,
     calls: AtomicU64,
-    /// The number of this life, counted over the lives of all processes.
+    /// The start number of this process, counted across all processes.
     birth: u64,
     fate: Mutex<Fate>,
     shutdown: CancellationToken,
@@ -133,7 +133,7 @@ struct Fate {
     dead: bool,
     trap: Option<Point>,
     paused_until: Option<Instant>,
-    /// The time in milliseconds for which the process stands still before its next append.
+    /// How long the process pauses before its next append, in milliseconds.
     hesitation: Option<u64>,
     lost_answers: u32,
     lost_acks: u32,
@@ -195,8 +195,7 @@ impl Line {
         self.fate().dead
     }
 
-    /// Kills the process, as `kill -9` does. Its tasks end or wait for ever, and nothing that they
-    /// still do is visible.
+    /// Kills the process, as `kill -9` does. Its tasks finish or block forever, and have no further visible effect.
     fn die(&self, at: Point) {
         let was_dead = std::mem::replace(&mut self.fate().dead, true);
         self.shutdown.cancel();
@@ -205,9 +204,9 @@ impl Line {
         }
     }
 
-    /// Reports the end of the process to the supervisor, which starts another in its place.
+    /// Reports the exit of the process to the supervisor, which starts a replacement.
     pub fn gone(&self, end: End) {
-        // There is no supervisor any more once the world has ended.
+        // The supervisor is gone once the simulation has ended.
         let _ = self.supervisor.send(Gone {
             who: self.who,
             birth: self.birth,
@@ -215,7 +214,7 @@ impl Line {
         });
     }
 
-    /// Makes the process die when it next comes to `point`.
+    /// Makes the process crash when it next reaches `point`.
     pub fn trap(&self, point: Point) {
         match point {
             Point::Now => self.die(point),
@@ -243,12 +242,12 @@ impl Line {
         fate.paused_until = fate.paused_until.max(until);
     }
 
-    /// Makes the process stand still when it is next about to store something.
+    /// Makes the process pause before its next append.
     pub fn hesitate(&self, ms: u64) {
         self.fate().hesitation = Some(ms);
     }
 
-    /// Returns whether the process stood still so recently that what it sends may be out of date.
+    /// Returns whether the process was paused so recently that its requests may be stale.
     pub fn stood_still_lately(&self) -> bool {
         let paused = self
             .fate()
@@ -265,7 +264,7 @@ impl Line {
         self.fate().lost_acks = count;
     }
 
-    /// Kills the process if it is to die at `point`, and returns whether it did.
+    /// Kills the process if it is set to crash at `point`, and returns whether it did.
     fn springs(&self, point: Point) -> bool {
         let springs = self.fate().trap.take_if(|trap| *trap == point).is_some();
         if springs {
@@ -278,7 +277,7 @@ impl Line {
         [place(&self.who.to_string()), self.birth, call]
     }
 
-    /// Waits while the process stands still, and for ever if it is dead.
+    /// Waits while the process is paused, or forever if it is dead.
     async fn awake(&self) {
         loop {
             let until = {
@@ -310,7 +309,7 @@ impl Line {
         self.memory.advance(self.sea.now());
     }
 
-    /// Takes a call to the broker, and returns the number of the call.
+    /// Simulates the transit of a call to the broker, and returns the number of the call.
     async fn out(&self, call: Call) -> u64 {
         let number = self.calls.fetch_add(2, Ordering::Relaxed);
         let is_append = matches!(call, Call::Append);
@@ -333,12 +332,12 @@ impl Line {
         number
     }
 
-    /// Takes an answer back from the broker.
+    /// Simulates the transit of a response from the broker.
     async fn back(&self, call: Call, number: u64) {
         let point = match call {
             Call::Append => Some(Point::AfterAppend),
             Call::Arm => Some(Point::AfterArm),
-            // After a dispatch the process dies as soon as the worker has the request.
+            // After a dispatch, the process crashes as soon as the worker has the request.
             Call::Dispatch | Call::Ack | Call::Other => None,
         };
         if point.is_some_and(|point| self.springs(point)) {
@@ -348,7 +347,7 @@ impl Line {
         self.awake().await;
     }
 
-    /// Fails while the broker does not answer.
+    /// Fails while the broker is unavailable.
     fn reached(&self, doing: &str) -> Result<(), Unavailable> {
         if self.sea.is_out() {
             return Err(Unavailable::new(doing, "there is no leader"));
@@ -356,7 +355,7 @@ impl Line {
         Ok(())
     }
 
-    /// Returns whether a message is stored although leaders are changing. It is a matter of chance.
+    /// Decides randomly whether a message is stored despite a leader change.
     fn is_stored_all_the_same(&self, number: u64) -> bool {
         let [who, birth, call] = self.place(number);
         Chance::at(self.sea.seed, [who, birth, call, 1]).percent(20)
@@ -398,13 +397,13 @@ impl Journal for Wire {
         !self.line.sea.is_out()
     }
 
-    /// True in every second world.
+    /// Returns true for odd seeds.
     fn gathers(&self) -> bool {
         self.line.sea.seed % 2 == 1
     }
 
-    /// Sometimes loses the answer to a commit, and then reports only the first event as stored. The
-    /// caller sends the others again while there is time, so more may be stored than it knows.
+    /// Sometimes loses the response to a commit, and then reports only the first event as stored. The caller
+    /// resends the others while it has time, so more events may be stored than it knows of.
     async fn append_all(
         &self,
         envelopes: &[Envelope],
@@ -486,14 +485,14 @@ impl Journal for Wire {
         self.memory.exists(aggregate).await
     }
 
-    /// Adds no latency, because these worlds never have too much work waiting.
+    /// Adds no latency, because the simulation never has an excessive backlog.
     async fn waiting(&self) -> Result<u64, Unavailable> {
         self.memory.waiting().await
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
         let number = self.line.out(Call::Other).await;
-        self.line.reached("ask for the last sequence")?;
+        self.line.reached("query the last sequence")?;
         let last = self.memory.last_sequence(stream).await;
         self.line.back(Call::Other, number).await;
         last
@@ -569,7 +568,7 @@ impl Journal for Wire {
         let subject = request.subject.clone();
         let asking = async {
             let asked = self.memory.request(request);
-            // The process dies once the worker has the request, whatever becomes of the request.
+            // The process crashes once the worker has the request, regardless of the request's outcome.
             tokio::pin!(asked);
             let answer = std::future::poll_fn(|context| {
                 let polled = asked.as_mut().poll(context);
@@ -598,7 +597,7 @@ impl Journal for Wire {
 
     async fn tell_turn(&self, turn: &Turn) -> Result<(), Unavailable> {
         self.line.out(Call::Other).await;
-        self.line.reached("tell of a turn")?;
+        self.line.reached("announce a turn")?;
         self.memory.tell_turn(turn).await
     }
 

@@ -1,4 +1,4 @@
-//! The workers of the skills. They do what they are asked, or fail to, or are late.
+//! The simulated skill workers, which may succeed, fail or respond late.
 
 use std::{
     collections::BTreeMap,
@@ -30,7 +30,7 @@ use crate::{
     wire::Sent,
 };
 
-/// The parts of a request that a worker looks at.
+/// The fields of a request that a worker reads.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct CallRequest {
@@ -44,49 +44,49 @@ struct CallRequest {
     inputs: Value,
 }
 
-/// The way in which a worker treats a request.
+/// How a worker handles a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Mood {
-    /// Does the action, and answers after this many milliseconds.
+    /// Performs the action, and responds after this many milliseconds.
     Does(u64),
-    /// Does the action, and never answers.
+    /// Performs the action, and never responds.
     DoesInSilence,
-    /// Ignores the call: no action, no answer.
+    /// Ignores the call: no action and no response.
     Ignores,
     FailsForNow,
-    /// Reports that its tool cannot take the call yet.
+    /// Reports that its tool is temporarily unavailable.
     AwaitsTool(u64),
     FailsForGood,
-    /// Does the action, and sends an answer that nobody can read.
+    /// Performs the action, and sends an unparsable response.
     Garbles,
-    /// Does the action, and sends an output that its schema does not allow.
+    /// Performs the action, and sends an output that violates its schema.
     Misfits,
-    /// Accepts the call, does the action after this many milliseconds, and reports it.
+    /// Accepts the call, performs the action after this many milliseconds, and reports the result.
     Accepts(u64),
-    /// Accepts the call, and after this many milliseconds reports that the action was not done.
+    /// Accepts the call, and after this many milliseconds reports that the action was not performed.
     AcceptsInVain(u64),
-    /// Accepts the call, and is never heard of again.
+    /// Accepts the call, and never reports a result.
     Forgets,
-    /// Does the action, and reports it before it answers the call.
+    /// Performs the action, and reports the result before it responds to the call.
     ReportsFirst,
 }
 
-/// The state of a key, at a worker that remembers keys.
+/// The state of an idempotency key, in a worker that deduplicates calls.
 #[derive(Debug, Clone)]
 enum KeyState {
     AtIt,
-    /// The worker has said that it will do the action later.
+    /// The worker has accepted the call and will perform the action later.
     Accepted,
     Done(Value),
 }
 
-/// The header with the token that completes a call later.
+/// The header that contains the completion token of a call.
 const TOKEN: &str = "Cp-Token";
 
-/// The time in which a worker must report a call that it accepted, in milliseconds.
+/// The time within which a worker must report the result of an accepted call, in milliseconds.
 const ACCEPTED_MS: u64 = 12_000;
 
-/// Serves two skills: the shop, which does every call, and the mail, which remembers keys.
+/// Serves two skills: the shop, which performs every call, and the mail skill, which deduplicates calls by key.
 pub async fn serve(memory: &MemoryJournal, script: &Script, people: &Arc<People>) {
     for (name, remembers) in [(SHOP, false), (MAIL, true)] {
         let subject = format!("cp.skill.sim.{name}");
@@ -106,13 +106,13 @@ pub async fn serve(memory: &MemoryJournal, script: &Script, people: &Arc<People>
     }
 }
 
-/// The number of times that a moody worker is away, as during a deployment.
+/// The number of times that an unreliable worker disconnects, as during a deployment.
 const ABSENCES: u32 = 2;
 
 struct Worker {
     seed: u64,
     moody: bool,
-    /// True if the worker acts only once for each key.
+    /// True if the worker acts only once per idempotency key.
     remembers: bool,
     known: Mutex<BTreeMap<Digest, KeyState>>,
     seen: Arc<Seen>,
@@ -140,7 +140,7 @@ impl Worker {
                     () = &mut leaves => break,
                 }
             }
-            // The worker still does the calls that it has taken.
+            // The worker still performs the calls that it has already received.
             requests.drain().await;
             while let Some(request) = requests.next().await {
                 tokio::spawn(Arc::clone(&self).answer(request));
@@ -198,13 +198,13 @@ impl Worker {
         self.answers(&asked, request).await;
     }
 
-    /// Answers a request according to the worker's mood.
+    /// Handles a request according to the worker's [`Mood`].
     async fn answers(&self, asked: &CallRequest, request: Incoming) {
         let mood = self.mood(asked);
         self.seen.mood(&format!("{mood:?}"));
         match mood {
             Mood::Does(after) => {
-                // Half of the time passes before the effect, and half of it before the answer.
+                // Half of the time elapses before the effect, and the other half before the response.
                 sleep(Duration::from_millis(after / 2)).await;
                 let output = self.does(asked);
                 sleep(Duration::from_millis(after - after / 2)).await;
@@ -275,7 +275,7 @@ impl Worker {
         }
     }
 
-    /// Accepts a call, and returns the token that the report needs.
+    /// Accepts a call, and returns its completion token.
     async fn accepts(&self, asked: &CallRequest, request: Incoming) -> String {
         if self.remembers {
             let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
@@ -297,7 +297,7 @@ impl Worker {
         let asking = self.seen.asking();
         let via = 1 + u8::from(asked.attempt.is_multiple_of(2));
         self.people.report(&report, via).await;
-        // The report is sent again, as by a worker that did not get the answer.
+        // The report is sent again, as if the response had been lost.
         self.people.report(&report, 3 - via).await;
         drop(asking);
     }
@@ -345,8 +345,8 @@ impl Worker {
                 Mood::Does(4)
             };
         }
-        // The mood depends on the content of the request, so that it stays the same while a history
-        // is made shorter.
+        // The behavior depends on the content of the request, so that it stays the same while a script is being
+        // shrunk.
         let what = place(&asked.inputs.to_string()) ^ place(asked.step_id.as_str());
         let mut chance = Chance::at(self.seed, [place("mood"), what, u64::from(asked.attempt)]);
         if asked.step_id.as_str() == "flaky" && chance.percent(50) {
@@ -426,7 +426,7 @@ async fn respond_bytes(request: Incoming, bytes: Vec<u8>) {
         .await;
 }
 
-/// Drops a request after a minute. If it were dropped at once, that would look like an answer.
+/// Drops a request after a minute. Dropping it immediately would look like a response.
 async fn drop_later(request: Incoming) {
     sleep(Duration::from_mins(1)).await;
     drop(request);

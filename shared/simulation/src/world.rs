@@ -1,5 +1,5 @@
-//! A world with two processes of every service on one log. A script drives it, and then it is left
-//! alone until everything has ended.
+//! One simulation, with two processes of every service on one log. It runs a script, and then continues without
+//! faults until every execution has finished.
 
 use std::sync::{Arc, LazyLock};
 
@@ -33,58 +33,57 @@ use crate::{
     shop, workers,
 };
 
-/// The longest time until everything has ended once the faults have stopped, in milliseconds. Time
-/// that is skipped because nothing happens does not count.
+/// The maximum time from the last fault until everything has finished, in milliseconds. Skipped idle time does not
+/// count.
 const ENDING_MS: u64 = 240_000;
 
-/// The longest time that anything waits for by itself: ten days. Only the timer of an execution that waits
-/// for a hold is further ahead, and it must not have to fire.
+/// The longest regular timer: ten days. Only the timer of an execution that waits for a hold is later, and progress
+/// must not depend on it.
 const AHEAD_MS_MAX: u64 = 10 * 24 * 60 * 60 * 1000;
 
-/// The time after which people disable schedules whose runs keep the world busy, in milliseconds.
+/// The time after which schedules whose runs keep the system busy are disabled, in milliseconds.
 const SCHEDULED_MS: u64 = 30_000;
 
-/// The interval at which people look for something that waits for them, once the faults are over.
+/// The interval at which users check for pending work after the faults have stopped.
 const LOOK_EVERY_MS: u64 = 400;
 
-/// The result of running a world.
+/// The result of a simulation.
 pub struct Outcome {
     pub violation: Option<Violation>,
     pub coverage: Coverage,
-    /// The story, with a line for each thing that happened. Empty unless it was asked for.
+    /// The transcript, with one line per occurrence. Empty unless it was requested.
     pub transcript: Vec<String>,
     pub journal: MemoryJournal,
     pub events: u64,
 }
 
-/// Runs a script. `judge` keeps the bundles that it has loaded before.
+/// Runs a script. `judge` caches the bundles that it has loaded.
 pub fn run(script: &Script, judge: &Arc<Judge>, tells: bool) -> Outcome {
     prepare();
     let catalogue = &*CATALOGUE;
     in_paused_time(live(script, judge, catalogue, tells))
 }
 
-/// Makes what all worlds share. Must be called before a bug is planted, because bugs are for worlds
-/// only.
+/// Creates the state that all simulations share. Must be called before a bug is planted, so that the bug does not
+/// affect that state.
 pub fn prepare() {
     LazyLock::force(&CATALOGUE);
 }
 
 #[expect(
     clippy::expect_used,
-    reason = "without a runtime nothing can be simulated"
+    reason = "the simulation cannot run without a runtime"
 )]
 fn in_paused_time<T>(living: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
         .build()
-        .expect("a runtime");
+        .expect("the runtime starts");
     runtime.block_on(living)
 }
 
-/// The catalogue with which every world begins: the base bundle is active, and shop and mail are
-/// installed.
+/// The initial catalog of every simulation: the base bundle is active, and shop and mail are installed.
 static CATALOGUE: LazyLock<Vec<Raw>> = LazyLock::new(|| {
     let actions = [
         Action::Activate {
@@ -124,13 +123,13 @@ static CATALOGUE: LazyLock<Vec<Raw>> = LazyLock::new(|| {
 
 #[expect(clippy::expect_used, reason = "fixed values")]
 async fn live(script: &Script, judge: &Arc<Judge>, catalogue: &[Raw], tells: bool) -> Outcome {
-    let mut beginning: Timestamp = BEGINNING.parse().expect("an instant");
+    let mut beginning: Timestamp = BEGINNING.parse().expect("the timestamp is valid");
     if !catalogue.is_empty() {
-        // The first minute ends in the middle of the story, so that schedules run among the faults.
+        // The first minute ends in the middle of the script, so that schedules run while faults are injected.
         beginning = beginning.plus_ms(600_000 - MINUTE_ENDS_MS);
     }
     let sea = Arc::new(Sea::new(script, beginning));
-    let streams = StreamCount::try_new(script.streams).expect("a number of streams");
+    let streams = StreamCount::try_new(script.streams).expect("the stream count is valid");
     let memory = MemoryJournal::new(streams, beginning);
     let seen = Arc::new(Seen::new(Arc::clone(&sea), tells));
     let processes = Processes::new(
@@ -140,8 +139,7 @@ async fn live(script: &Script, judge: &Arc<Judge>, catalogue: &[Raw], tells: boo
         Arc::clone(&seen),
     );
     {
-        // Weak references, because the log and the sea hold these closures, and `seen` holds the
-        // sea.
+        // Weak references, because the log and `sea` own these closures, and `seen` owns `sea`.
         let (stored, heard) = (Arc::downgrade(&seen), Arc::downgrade(&seen));
         memory.observe(move |entry| {
             if let Some(seen) = stored.upgrade() {
@@ -173,8 +171,7 @@ async fn live(script: &Script, judge: &Arc<Judge>, catalogue: &[Raw], tells: boo
     });
     workers::serve(&memory, script, &people).await;
     processes.start_all().await;
-    // Time goes on only when no process has anything left to do. By then every durable consumer is
-    // there.
+    // Time advances only when every process is idle. By then every durable consumer exists.
     sleep(Duration::from_millis(1)).await;
     sea.begin();
     let world = World {
@@ -229,7 +226,7 @@ impl World {
                 sleep_until(self.sea.after_ms(at_ms)).await;
                 self.act_now(action).await;
             }
-            // The last requests must have begun before the faults stop.
+            // The last requests must have started before the faults stop.
             let mut chance = Chance::at(script.seed, [place("afterwards")]);
             let ms = chance.pick(&[20, 300, 2000, 9000], 300);
             sleep(Duration::from_millis(ms)).await;
@@ -239,7 +236,7 @@ impl World {
         self.check_wake_ups();
     }
 
-    /// Carries out an action after an event has happened, unless the story is over before that.
+    /// Performs an action after an event has occurred, unless the script ends first.
     async fn act_after(
         &self,
         of: Name,
@@ -338,7 +335,7 @@ impl World {
         }
     }
 
-    /// Checks that every execution that has not ended will be woken.
+    /// Checks that every unfinished execution has a future wake-up.
     fn check_wake_ups(&self) {
         for aggregate in self.seen.open() {
             if let Waking::Timers(timers) = self.memory.will_wake(&aggregate) {
@@ -347,7 +344,7 @@ impl World {
         }
     }
 
-    /// Stops the faults, and waits until everything has ended.
+    /// Stops the faults, and waits until everything has finished.
     async fn end(&self, script: &Script) {
         self.seen.tell(|| "the faults stop".to_owned());
         self.sea.calm_down();
@@ -368,7 +365,7 @@ impl World {
                 if rests {
                     self.seen.rests_scheduled();
                 }
-                // Nothing would ever end otherwise.
+                // Otherwise the simulation would never finish.
                 self.people.unschedule(1).await;
                 continue;
             }
@@ -384,7 +381,7 @@ impl World {
                 asked |= self.answer(aggregate, script.ending).await;
             }
             if rests && !asked {
-                // Nothing more happens until time goes on.
+                // Nothing more happens until time advances.
                 let Some(next) = self.memory.next_instant() else {
                     self.seen.stuck(&open, &[]);
                     return;
@@ -402,21 +399,20 @@ impl World {
         self.seen.closes();
     }
 
-    /// Does what people would do about an execution that waits for them. Returns false if there is
-    /// nothing to do.
+    /// Performs the user action that an execution is waiting for. Returns false if there is none.
     async fn answer(&self, aggregate: &AggregateId, ending: Ending) -> bool {
         let Some(id) = aggregate.execution_id() else {
             return false;
         };
         let people = &self.people;
         let state = people.state(id).await;
-        // Even silent people lift holds and resume what they paused, because nothing else ends that.
+        // Even with `Ending::Silence`, users lift holds and resume paused runs, because those never expire.
         if let Some((scope, everywhere)) = awaited_hold(&state)
             && people.lift(&scope, everywhere, 2).await
         {
             return true;
         }
-        // Nobody knows of it if its submission was not answered.
+        // No user knows the execution if its submission got no response.
         let Some(name) = self.seen.name(id) else {
             return false;
         };
@@ -480,7 +476,7 @@ impl World {
     }
 }
 
-/// A person who has not yet voted on the open block.
+/// Returns an approver who has not yet voted on the open block.
 fn voters(state: &Execution) -> Option<Person> {
     let (_, block) = open_block(state)?;
     let excluded = domain::record::approval(state.known()?, &block).excluded;

@@ -1,4 +1,4 @@
-//! Tests on simulated worlds, from seeds and from scenarios.
+//! Tests that run simulations from seeds and from scenarios.
 
 #![allow(
     clippy::unwrap_used,
@@ -19,11 +19,11 @@ use simulation::{
     world,
 };
 
-/// Few enough for an unoptimised build. CI runs thousands in an optimised one.
+/// Few enough for an unoptimized build. CI runs thousands in an optimized one.
 const SEEDS: u64 = 60;
 
 #[test]
-fn nothing_goes_wrong() {
+fn seeded_simulations_violate_no_rule() {
     let worlds = Worlds {
         from: 0,
         seeds: SEEDS,
@@ -38,10 +38,10 @@ fn nothing_goes_wrong() {
 }
 
 #[test]
-fn a_seed_is_the_same_history_every_time() {
+fn a_seed_always_produces_the_same_history() {
     for seed in [3, 17, 4711] {
         let script = draw::script(seed);
-        // The judge is new in the first run and not in the second, which must make no difference.
+        // The `Judge` cache is empty in the first run and warm in the second, which must make no difference.
         let judge = Arc::new(Judge::default());
         let first = world::run(&script, &judge, true).transcript;
         let again = world::run(&script, &judge, true).transcript;
@@ -50,7 +50,7 @@ fn a_seed_is_the_same_history_every_time() {
 }
 
 #[test]
-fn a_script_is_read_as_it_is_written() {
+fn a_script_round_trips_through_its_text_form() {
     for seed in 0..500 {
         let script = draw::script(seed);
         let read: Script = script.to_string().parse().unwrap();
@@ -59,42 +59,39 @@ fn a_script_is_read_as_it_is_written() {
 }
 
 #[test]
-fn a_line_that_is_no_action_is_named() {
+fn a_parse_error_reports_the_line_and_the_problem() {
     let world = "world seed=1 wire=prompt workers=honest ending=answered streams=1\n";
     let said = |line: &str| {
         let script: Result<Script, _> = format!("{world}{line}").parse();
         script.unwrap_err().to_string()
     };
-    assert_eq!(
-        said("0.100 explode"),
-        "line 2: `explode` is nothing that can be done"
-    );
+    assert_eq!(said("0.100 explode"), "line 2: unknown action `explode`");
     assert_eq!(
         said("0.100 pause executor-3 for=1"),
-        "line 2: `executor-3` is no process such as `executor-1`"
+        "line 2: invalid process `executor-3`: expected a name such as `executor-1`"
     );
     assert_eq!(
         said("0.100 outage for=long"),
-        "line 2: `for=long` is no number that fits"
+        "line 2: `for=long` is not a number, or is out of range"
     );
     assert_eq!(
         said("0.1 reconnect"),
-        "line 2: `0.1` is no instant such as `1.250` or `e1/plan.verified+0.250`"
+        "line 2: invalid time `0.1`: expected a value such as `1.250` or `e1/plan.verified+0.250`"
     );
     assert_eq!(
         said("e1/plan.done+0.100 reconnect"),
-        "line 2: `e1/plan.done+0.100` is no instant such as `1.250` or `e1/plan.verified+0.250`"
+        "line 2: invalid time `e1/plan.done+0.100`: expected a value such as `1.250` or `e1/plan.verified+0.250`"
     );
     assert_eq!(
         said("0.200 reconnect\n0.100 reconnect"),
-        "line 3: it is earlier than the line before it"
+        "line 3: the time is earlier than that of the previous line"
     );
 }
 
-/// A scenario is a script with a comment, and the story that came of it. `UPDATE_EXPECT=1` writes
-/// the stories anew.
+/// A scenario is a script with a comment, and its expected transcript in a `.story` file. `UPDATE_EXPECT=1`
+/// regenerates the transcripts.
 #[test]
-fn scenarios_are_told_as_they_were() {
+fn scenarios_match_their_expected_transcripts() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/worlds/scenarios");
     let mut told = 0;
     let mut paths: Vec<_> = std::fs::read_dir(&directory)
@@ -123,5 +120,5 @@ fn scenarios_are_told_as_they_were() {
         expect_file![path.with_extension("story")].assert_eq(&story);
         told += 1;
     }
-    assert!(told > 0, "there is no scenario");
+    assert!(told > 0, "no scenarios found");
 }

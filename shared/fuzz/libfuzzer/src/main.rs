@@ -1,4 +1,4 @@
-//! Runs one target of `fuzz` under `libFuzzer`. `FUZZ_TARGET` names it.
+//! Runs one target of `fuzz` under `libFuzzer`. `FUZZ_TARGET` selects the target.
 
 #![no_main]
 

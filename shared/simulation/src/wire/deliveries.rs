@@ -1,4 +1,4 @@
-//! Messages on their way to a process, and its acknowledgements on their way back.
+//! Deliveries to a process, and its acknowledgments.
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use super::{Call, Line};
 pub(super) struct Consumed {
     inner: Box<dyn Deliveries>,
     line: Arc<Line>,
-    /// A delivery that has come and was not handed out yet. A process that is paused meanwhile
-    /// finds it afterwards.
+    /// A delivery that has arrived and has not been returned yet. If the process is paused in between, it receives
+    /// the delivery afterward.
     waiting: Option<Delivery>,
 }
 
@@ -87,7 +87,7 @@ impl Acknowledge for Answering {
 
     async fn in_progress(&self) -> Result<(), Unavailable> {
         self.line.out(Call::Other).await;
-        self.line.reached("say that it is worked on")?;
+        self.line.reached("report progress")?;
         self.inner.in_progress().await
     }
 
