@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use anyhow::Context as _;
 use client::failure::Failure;
 use contracts::operations::evidence::GetOutput;
 use domain::evidence::checkpoint::{Checkpoint, Verifier};

@@ -17,7 +17,6 @@ use contracts::{
     registry::OperationName,
 };
 use domain::binding::{self, Forms};
-use host::clock::Ambient as _;
 use serde::Deserialize as _;
 use serde_json::Value;
 

@@ -1,11 +1,10 @@
 //! `backup`: writes the broker's streams to a directory.
 
-use std::{io::Read as _, path::PathBuf};
+use std::path::PathBuf;
 
 use client::failure::Failure;
 use ops::{backup::Backup, broker::Named, users::BACKUP};
 use serde_json::json;
-use sha2::Digest as _;
 use terminal::{screen::count, session::Global};
 
 #[derive(Debug, clap::Args)]

@@ -5,7 +5,6 @@
 
 use std::{env, fs, os::unix::process::CommandExt as _, path::Path, process::ExitCode};
 
-use anyhow::Context as _;
 use client::failure::Failure;
 use contracts::event::Service;
 use edge::serve::{self, usage};

@@ -1,6 +1,5 @@
 //! `up`: runs a complete control plane on this machine.
 
-use anyhow::Context as _;
 use client::failure::Failure;
 use local::up::{Plane, args::Args, child::Children, directory::Directory, finish, start};
 use serde_json::{Map, json};

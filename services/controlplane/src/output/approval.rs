@@ -5,7 +5,6 @@ use contracts::{
     time::Timestamp,
     wording::money,
 };
-use host::clock::Ambient as _;
 use terminal::screen::{Screen, spaced};
 
 /// Items per page: the server's maximum.

@@ -12,7 +12,6 @@ use contracts::{
     registry::OperationName,
     time::Timestamp,
 };
-use host::clock::Ambient as _;
 use serde_json::json;
 use terminal::{screen::Screen, session::Global};
 
