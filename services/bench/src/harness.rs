@@ -26,6 +26,7 @@ use std::{
 };
 
 use anyhow::Context as _;
+use auth::principals::{Credential, Document, token_hash};
 use client::{
     api::{Api, Over},
     context::{Context, Identity, NatsTls},
@@ -38,7 +39,6 @@ use contracts::{
     ids::{PrincipalId, WorkspaceId},
     registry::Role,
 };
-use edge::principals::{Credential, Document, token_hash};
 use journal::{jetstream::JetStreamJournal, permissions::caller_name};
 use local::up::{self, Plane, child::Children, directory::Directory, ground::Ground};
 use ops::{

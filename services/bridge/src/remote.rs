@@ -4,14 +4,15 @@ mod credentials;
 
 use std::sync::Arc;
 
-use edge::watched::Watched;
-pub use outbound::Secrets;
+use auth::watched::Watched;
 use outbound::{Options, SetupError};
 use reqwest::{Client, Url};
 
 use self::credentials::Source;
-pub use self::credentials::{Credentials, CredentialsError};
 use crate::file::{Remote, Unusable};
+pub use outbound::Secrets;
+
+pub use self::credentials::{Credentials, CredentialsError};
 
 /// A server, its HTTP client and its credentials. Clones share the connection pool and the token cache.
 #[derive(Clone)]

@@ -29,15 +29,11 @@ pub mod user;
 
 use std::process::ExitCode;
 
+use apidocs::{asyncapi, capabilities, openapi};
 use clap::{CommandFactory as _, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 use client::failure::{EXIT_CODES, Failure};
-use contracts::{
-    bundle::Bundle,
-    draft::Draft,
-    manifest::SkillManifest,
-    registry::{asyncapi, catalogue, openapi},
-};
+use contracts::{bundle::Bundle, draft::Draft, manifest::SkillManifest};
 use local::demo;
 use terminal::{
     screen::{put, unwritten},
@@ -215,7 +211,7 @@ async fn carry_out(command: Command, global: &Global) -> Result<ExitCode, Failur
             let document = match document {
                 Document::Openapi => openapi::document(),
                 Document::Asyncapi => asyncapi::document(),
-                Document::Capabilities => catalogue::document(),
+                Document::Capabilities => capabilities::document(),
                 Document::Draft => Draft::schema(),
                 Document::Manifest => SkillManifest::complete_schema(),
                 Document::Bundle => Bundle::schema(),

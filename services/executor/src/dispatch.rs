@@ -10,6 +10,10 @@ mod reply;
 
 use std::sync::Arc;
 
+use compiler::{
+    rules::Rules,
+    skills::{Builtin, EntryPoint},
+};
 use contracts::{
     events::executor::{EffectOutcome, StepStarted},
     ids::{EventId, WorkspaceId},
@@ -17,11 +21,8 @@ use contracts::{
     time::Timestamp,
 };
 use domain::{
-    catalogue::{Builtin, Catalogue, EntryPoint},
-    execution::{
-        ending::{CALL_LOST, FACTS_CHANGED, Failure, Outcome, Returned},
-        rules::Rules,
-    },
+    catalogue::Catalogue,
+    execution::ending::{CALL_LOST, FACTS_CHANGED, Failure, Outcome, Returned},
 };
 use host::{clock::Ambient, failpoint};
 use journal::{Journal, request::RequestError};

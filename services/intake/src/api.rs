@@ -10,6 +10,7 @@ use axum::{
     response::Response,
     routing::any,
 };
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     ids::{ExecutionId, RunId},
     problem::{Code, Problem},
@@ -18,7 +19,7 @@ use contracts::{
 use edge::http::{
     self, Refused,
     door::Caller,
-    input::{self, INVALID_VALUE, one_finding},
+    input,
     seen::{self, About},
 };
 use serde::de::DeserializeOwned;

@@ -1,8 +1,8 @@
 //! The request context of a command.
 
+use auth::principals::Principal;
 use axum::http::HeaderMap;
 use contracts::{facts::Actor, ids::PrincipalId, problem::Problem, registry::OperationName};
-use edge::principals::Principal;
 use tokio::time::Instant;
 
 use crate::Intake;

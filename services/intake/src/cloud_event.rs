@@ -9,14 +9,15 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use cloudevents::{Event, EventBuilder as _, EventBuilderV10};
+use compiler::{
+    input::DUPLICATE_MEMBER,
+    schema::findings::{INVALID_VALUE, MISSING_MEMBER, WRONG_TYPE, finding as found_at},
+};
 use contracts::{
     plan::Finding,
     registry::cloud_events::{ID_CHARS_MAX, OPERATION, SOURCE_CHARS_MAX},
 };
-use edge::http::{
-    body::{self, JSON},
-    input::{DUPLICATE_MEMBER, INVALID_VALUE, MISSING_MEMBER, WRONG_TYPE, finding as found_at},
-};
+use edge::http::body::{self, JSON};
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value};
 

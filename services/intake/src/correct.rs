@@ -1,12 +1,12 @@
 //! `controlPlane.execution.correct`: an approver changes the inputs of a step.
 
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     event::Event,
     operations::execution::{CorrectInput, CorrectOutput},
     problem::Problem,
 };
 use domain::execution::intake::{self, Ballot};
-use edge::http::input::{INVALID_VALUE, one_finding};
 use serde_json::Value;
 
 use crate::{

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use auth::principals::Principal;
 use axum::{
     Json,
     extract::{Request, State},
@@ -10,6 +11,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use cloudevents::{AttributesReader as _, Data, Event};
+use compiler::{input::invalid, schema::findings::finding};
 use contracts::{
     operations::intent::SubmitOutput,
     plan::Finding,
@@ -17,16 +19,7 @@ use contracts::{
     registry::cloud_events::{BATCH, BATCH_MAX, OPERATION, STRUCTURED},
 };
 use domain::execution::intake::Door;
-use edge::{
-    http::{
-        Refused,
-        body::JSON,
-        door::Caller,
-        input::{self, finding, invalid},
-        seen,
-    },
-    principals::Principal,
-};
+use edge::http::{Refused, body::JSON, door::Caller, input, seen};
 use futures::{StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::Value;

@@ -1,5 +1,6 @@
 //! `controlPlane.hold.place` and `.lift`
 
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     hold::{HoldScope, PER_SECOND_MAX, REASON_CHARS_MAX},
     operations::hold::{LiftInput, LiftOutput, PlaceInput, PlaceOutput},
@@ -7,7 +8,6 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::hold::{self, Holds};
-use edge::http::input::{INVALID_VALUE, one_finding};
 
 use crate::{call::Call, execution::unrecorded, plan::follow, refusal::Rejected};
 

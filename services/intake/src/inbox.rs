@@ -14,6 +14,7 @@ use std::{
     time::Duration,
 };
 
+use compiler::input::invalid;
 use contracts::{
     ids::WorkspaceId,
     problem::{Code, Problem},
@@ -22,10 +23,9 @@ use contracts::{
 use edge::http::{
     body,
     door::{Caller, Vouched},
-    input::invalid,
 };
-use journal::chain;
 use journal::{
+    chain,
     delivery::{ACK_WAIT, Delivery, Message, Purpose, Unanswered},
     inbox::{Refusal, is_valid_header, sender},
     jetstream::{ConnectError, ConnectOptions, Inbox},

@@ -1,5 +1,6 @@
 //! `controlPlane.intent.submit`: creates an execution from an intent.
 
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     ids::{EventId, ExecutionId},
     operations::{
@@ -13,10 +14,7 @@ use domain::execution::{
     Execution,
     intake::{self, Door, Submission},
 };
-use edge::http::{
-    self,
-    input::{INVALID_VALUE, one_finding},
-};
+use edge::http;
 use serde_json::Value;
 use telemetry::{
     logging,

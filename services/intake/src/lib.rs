@@ -61,13 +61,12 @@ use edge::{
         seen::seen,
     },
     micro,
-    principals::Principals,
     serve::Work,
 };
 use host::process::Host;
 use tokio::sync::Semaphore;
 
-use self::{backlog::Backlog, queue::Queue};
+use crate::{backlog::Backlog, queue::Queue};
 
 /// How long a command waits for another service's outcome before reporting it as pending.
 pub const OUTCOME_WITHIN: Duration = Duration::from_secs(10);
@@ -79,7 +78,7 @@ const WAITS_MAX: usize = 256;
 /// Starts intake.
 #[expect(clippy::unused_async, reason = "all services share this signature")]
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
-    let principals = Principals::configured(&config)?;
+    let principals = config.principals()?;
     let door = Door::new(principals, Limits::default(), Arc::clone(&host.ambient));
     let backlog = Backlog::new(config.waiting_max);
     let intake = Intake::new(

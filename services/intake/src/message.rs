@@ -1,5 +1,6 @@
 //! Signals and comments sent to an unfinished execution.
 
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     canonical,
     event::Event,
@@ -7,7 +8,6 @@ use contracts::{
     problem::Problem,
 };
 use domain::execution::intake;
-use edge::http::input::{INVALID_VALUE, one_finding};
 
 use crate::{
     call::Call,

@@ -1,5 +1,6 @@
 //! `controlPlane.policy.activate`: the only way to change a policy.
 
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     bundle::BundleFinding,
     canonical::Digest,
@@ -8,7 +9,6 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::policy::{self, ActivationOutcome, Policy};
-use edge::http::input::{INVALID_VALUE, one_finding};
 
 use crate::{call::Call, history::History, outcome::Outcome};
 

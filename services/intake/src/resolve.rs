@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use compiler::{
+    input::invalid,
+    schema::findings::{INVALID_VALUE, UNKNOWN_MEMBER, finding},
+};
 use contracts::{
     event::Event,
     events::intake::{Resolution, StepResolved},
@@ -17,7 +21,6 @@ use domain::{
         intake::{self, Answer},
     },
 };
-use edge::http::input::{INVALID_VALUE, UNKNOWN_MEMBER, finding, invalid};
 use serde_json::json;
 
 use crate::{

@@ -2,6 +2,12 @@
 //!
 //! * [`runs`]: submits the intents of schedules
 
+pub(crate) mod runs;
+
+use compiler::{
+    input::{invalid, one_finding},
+    schema::findings::{INVALID_VALUE, finding},
+};
 use contracts::{
     events::{RULES, intake::ScheduleCreated},
     ids::ScheduleId,
@@ -24,12 +30,9 @@ use domain::schedule::{
     shown::summary,
     timing::{self, Timing, UTC},
 };
-use edge::http::input::{INVALID_VALUE, finding, invalid, one_finding};
 use serde_json::{Map, Value};
 
 use crate::{call::Call, execution::unrecorded, plan::follow, refusal::Rejected};
-
-pub(crate) mod runs;
 
 /// The maximum edit distance between two IDs that is treated as a typo.
 const SLIPS_MAX: usize = 2;

@@ -1,17 +1,14 @@
 //! Size limits for large requests. Only manifests and step inputs and outputs may exceed the standard request
 //! limits, so the cost of compiling and evaluating a plan stays bounded.
 
+use compiler::{binding::size, input::one_finding, schema::join};
 use contracts::{
     canonical::{decimal, reading::Reader},
     problem::{Code, Problem},
     registry::OperationName,
     size::INPUT_BYTES_MAX,
 };
-use domain::{binding::size, schema::join};
-use edge::http::{
-    body::{BYTES_MAX, VALUES_MAX},
-    input::one_finding,
-};
+use edge::http::body::{BYTES_MAX, VALUES_MAX};
 use serde_json::{Map, Value};
 
 /// Returns the path to the large values in an operation's request. `*` matches any array item.

@@ -1,5 +1,9 @@
 //! `controlPlane.skill.install` and `controlPlane.skill.disable`.
 
+use compiler::{
+    input::{invalid, one_finding},
+    schema::findings::INVALID_VALUE,
+};
 use contracts::{
     canonical::Digest,
     ids::InstallationId,
@@ -11,7 +15,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::skill::{self, Install, InstallOutcome, Installation, Skill, Standing};
-use edge::http::input::{INVALID_VALUE, invalid, one_finding, review};
+use edge::http::input::review;
 
 use crate::{
     call::Call,

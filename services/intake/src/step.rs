@@ -1,5 +1,9 @@
 //! `controlPlane.execution.step.report`: reports the result of a step that completes asynchronously.
 
+use compiler::{
+    input::invalid,
+    schema::findings::{MISSING_MEMBER, UNKNOWN_MEMBER, finding},
+};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -12,7 +16,6 @@ use domain::execution::{
     ending::{CODE_CHARS_MAX, MESSAGE_CHARS_MAX},
     intake::{self, Failed, Report},
 };
-use edge::http::input::{MISSING_MEMBER, UNKNOWN_MEMBER, finding, invalid};
 use serde_json::Value;
 
 use crate::{

@@ -12,9 +12,8 @@ use std::{
     sync::Arc,
 };
 
-use contracts::canonical::reading::file;
-use contracts::{ids::DestinationName, notice::DestinationKind};
-use edge::watched::Watched;
+use auth::watched::Watched;
+use contracts::{canonical::reading::file, ids::DestinationName, notice::DestinationKind};
 use outbound::{
     Options, Tls,
     secret::{self, SecretFile, Setting},

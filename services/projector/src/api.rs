@@ -11,6 +11,7 @@
 
 use std::sync::Arc;
 
+use auth::principals::Principal;
 use axum::{
     Router,
     body::Body,
@@ -19,6 +20,7 @@ use axum::{
     response::Response,
     routing::{any, get},
 };
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     canonical::reading,
     ids::ExecutionId,
@@ -27,16 +29,11 @@ use contracts::{
     registry::{FeedName, Kind, Operation, OperationName, RESOURCES},
 };
 use domain::evidence::checkpoint::Signatory;
-use edge::{
-    http::{
-        PREFIX, Refused,
-        door::{Caller, Door},
-        fallback,
-        input::{self, INVALID_VALUE, one_finding},
-        operation, published,
-        seen::{About, seen},
-    },
-    principals::Principal,
+use edge::http::{
+    PREFIX, Refused,
+    door::{Caller, Door},
+    fallback, input, operation, published,
+    seen::{About, seen},
 };
 use host::process::Host;
 use journal::chain;

@@ -19,34 +19,6 @@
 //! * [`console`]: the web console's files
 //! * [`feed`]: live feeds of executions, workspaces and approvals
 
-use std::sync::Arc;
-
-use anyhow::Context as _;
-use contracts::{event::Service, registry::Kind};
-use edge::{
-    config::{Config, names},
-    http::{
-        door::{Door, Limits},
-        seen::seen,
-    },
-    micro,
-    principals::Principals,
-    serve::Work,
-    session::{self, Encryption},
-};
-use host::process::Host;
-
-use crate::{
-    api::Api,
-    database::{Database, read::Reader},
-    feed::Feeds,
-    projection::Projection,
-    query::policy::engines::Engines,
-    reached::{Reached, Waits},
-    turns::Turns,
-    workers::Workers,
-};
-
 pub mod answer;
 pub mod api;
 pub mod archiver;
@@ -66,12 +38,39 @@ mod store;
 pub mod turns;
 pub mod workers;
 
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use contracts::{event::Service, registry::Kind};
+use edge::{
+    config::{Config, names},
+    http::{
+        door::{Door, Limits},
+        seen::seen,
+    },
+    micro,
+    serve::Work,
+    session::{self, Encryption},
+};
+use host::process::Host;
+
+use crate::{
+    api::Api,
+    database::{Database, read::Reader},
+    feed::Feeds,
+    projection::Projection,
+    query::policy::engines::Engines,
+    reached::{Reached, Waits},
+    turns::Turns,
+    workers::Workers,
+};
+
 /// Starts the projector.
 pub async fn start(host: Arc<Host>, config: Config) -> anyhow::Result<Work> {
     let api_options = config.api_options(Service::Projector);
     let archiver_options = config.archiver_options();
     let signatory = query::evidence::signatory(&config.checkpoints)?;
-    let principals = Principals::configured(&config)?;
+    let principals = config.principals()?;
     let encryption = Encryption::of(&config);
     let url = config.database_url.with_context(|| {
         format!(

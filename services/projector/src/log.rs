@@ -1,5 +1,6 @@
 //! Loads the histories of individual executions directly from the log.
 
+use auth::principals::Principal;
 use contracts::{
     ids::ExecutionId,
     position::{Position, Positions, StreamId},
@@ -7,12 +8,10 @@ use contracts::{
     record::Recorded,
     subject::AggregateId,
 };
-use edge::principals::Principal;
 use futures::future::try_join_all;
 use host::{aggregate::known, process::Host};
-use journal::chain;
 use journal::{
-    Unavailable,
+    Unavailable, chain,
     history::{LoadError, Read},
 };
 

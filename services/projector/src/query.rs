@@ -18,8 +18,11 @@ pub mod skill;
 pub mod trace;
 pub mod values;
 
+use compiler::{
+    input::invalid,
+    schema::findings::{INVALID_VALUE, finding},
+};
 use contracts::{operations::bounds::LIMIT_MAX, plan::Finding, problem::Problem};
-use edge::http::input::{INVALID_VALUE, finding, invalid};
 
 /// The default page size.
 const LIMIT: u32 = 50;

@@ -8,11 +8,11 @@ use std::{
     time::Duration,
 };
 
+use compiler::{input::one_finding, schema::findings::INVALID_VALUE};
 use contracts::{
     position::{Positions, StreamId},
     problem::{Code, Problem},
 };
-use edge::http::input::{INVALID_VALUE, one_finding};
 use tokio::sync::{Notify, watch};
 
 /// How long a query waits for the read model to reach the caller's position. The projection normally lags by

@@ -1,9 +1,9 @@
 //! Access control for payloads. A caller with the payload grants can see all payloads. Other callers can see only
 //! those of their own requests.
 
+use auth::principals::Principal;
 use contracts::{facts::Actor, problem::Problem, registry::Grant};
 use domain::trace::Payloads;
-use edge::principals::Principal;
 
 #[derive(Debug, Clone)]
 pub struct Sight {

@@ -8,11 +8,11 @@ use std::{
     time::Duration,
 };
 
+use auth::principals::Principal;
 use contracts::{
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
 };
-use edge::principals::Principal;
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     task::spawn_blocking,

@@ -5,6 +5,7 @@ mod text;
 
 use std::collections::BTreeMap;
 
+use compiler::binding::{self, Given};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -16,10 +17,7 @@ use contracts::{
     record::Recorded,
     time::Timestamp,
 };
-use domain::{
-    binding::{self, Given},
-    record,
-};
+use domain::record;
 use serde::Serialize;
 use serde_json::Value;
 

@@ -1,5 +1,6 @@
 //! Finds the step that awaits approval, and submits a vote that is bound to the inputs the approver saw.
 
+use compiler::binding::{self, Forms};
 use contracts::{
     canonical::Digest,
     event::EventName,
@@ -16,7 +17,6 @@ use contracts::{
     problem::Code,
     registry::OperationName,
 };
-use domain::binding::{self, Forms};
 use serde::Deserialize as _;
 use serde_json::Value;
 

@@ -5,11 +5,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt, mem,
-    str::FromStr,
+    mem,
     sync::Arc,
 };
 
+use compiler::skills::{InstalledSkill, builtins::builtins};
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
@@ -17,19 +17,13 @@ use contracts::{
     facts::Actor,
     hold::Hold,
     ids::{ActionName, InstallationId, Pin, ScheduleId, SkillKey, SkillVersion, WorkspaceId},
-    manifest::{ActionDefinition, SkillManifest, SkillMetadata},
+    manifest::{ActionDefinition, SkillManifest},
     record::Recorded,
     time::Timestamp,
 };
 use semver::Version;
 
 use crate::{hold::Placed, notices::Notices};
-
-mod builtins;
-
-pub use self::builtins::WAIT_MS_MAX;
-use self::builtins::builtins;
-pub(crate) use self::builtins::{signal_ms, wait_ms};
 
 /// The skills, policies and holds as of [`Catalogue::sequence`]. Cloning is cheap because the documents
 /// are shared.
@@ -68,81 +62,34 @@ pub struct ActivePolicy {
     pub bundle: Arc<Bundle>,
 }
 
-#[derive(Debug, Clone, PartialEq)]
-pub struct InstalledSkill {
-    pub pin: Pin,
-    pub entry_point: EntryPoint,
-    pub publisher: String,
-    pub provenance: String,
-    pub metadata: SkillMetadata,
-    pub enabled: bool,
-    pub installed_at: Option<Timestamp>,
-    /// The sequence of the catalog event that installed the skill, or 0 for a built-in skill.
-    pub sequence: u64,
-}
-
-/// How a skill is invoked.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum EntryPoint {
-    /// A NATS request under `cp.skill.<workspace>.`, with this relative name.
-    Nats(String),
-    /// A skill that runs inside the executor.
-    Builtin(Builtin),
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Builtin {
-    /// Returns its input.
-    Echo,
-    /// Completes after a delay.
-    Wait,
-    /// Completes when an external signal arrives.
-    Signal,
-}
-
-impl EntryPoint {
-    /// Returns whether a step of this skill only waits, in which case no process owns it.
-    pub fn ends_by_itself(&self) -> bool {
-        matches!(self, Self::Builtin(Builtin::Wait | Builtin::Signal))
+impl compiler::skills::Skills for Catalogue {
+    fn resolve(
+        &self,
+        workspace: &WorkspaceId,
+        key: &SkillKey,
+        version: Option<&SkillVersion>,
+    ) -> Option<&InstalledSkill> {
+        Self::resolve(self, workspace, key, version)
     }
-}
 
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("invalid entry point `{0}`: use `nats:<name>`")]
-pub struct InvalidEntryPoint(String);
-
-impl FromStr for EntryPoint {
-    type Err = InvalidEntryPoint;
-
-    fn from_str(text: &str) -> Result<Self, InvalidEntryPoint> {
-        // The name must be a valid subject token without any encoding, so that a worker serves
-        // exactly the name in the manifest.
-        let name_ok = |name: &str| {
-            !name.is_empty()
-                && name
-                    .bytes()
-                    .all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'))
-        };
-        match text.split_once(':') {
-            Some(("nats", name)) if name.len() <= 128 && name_ok(name) => {
-                Ok(Self::Nats(name.to_owned()))
-            }
-            Some(("builtin", "echo")) => Ok(Self::Builtin(Builtin::Echo)),
-            Some(("builtin", "wait")) => Ok(Self::Builtin(Builtin::Wait)),
-            Some(("builtin", "signal")) => Ok(Self::Builtin(Builtin::Signal)),
-            _ => Err(InvalidEntryPoint(text.chars().take(64).collect())),
-        }
+    fn has_version(&self, workspace: &WorkspaceId, key: &SkillKey) -> bool {
+        self.versions(workspace, key).next().is_some()
     }
-}
 
-impl fmt::Display for EntryPoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Nats(name) => write!(f, "nats:{name}"),
-            Self::Builtin(Builtin::Echo) => f.write_str("builtin:echo"),
-            Self::Builtin(Builtin::Wait) => f.write_str("builtin:wait"),
-            Self::Builtin(Builtin::Signal) => f.write_str("builtin:signal"),
-        }
+    fn usable<'a>(
+        &'a self,
+        workspace: &'a WorkspaceId,
+    ) -> Box<dyn Iterator<Item = &'a InstalledSkill> + 'a> {
+        Box::new(Self::usable(self, workspace))
+    }
+
+    fn successor(
+        &self,
+        workspace: &WorkspaceId,
+        pin: &Pin,
+        action: &ActionName,
+    ) -> Option<&ActionDefinition> {
+        Self::successor(self, workspace, pin, action)
     }
 }
 

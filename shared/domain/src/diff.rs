@@ -1,8 +1,7 @@
 //! The differences between two JSON documents.
 
+use compiler::schema::join;
 use serde_json::Value;
-
-use crate::schema::join;
 
 /// A value that differs between the documents. A side is `None` if that document lacks the value.
 pub struct Difference<'a> {

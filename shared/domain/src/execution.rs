@@ -17,25 +17,23 @@
 //! Deciders are idempotent: the same input on the resulting state produces no events, so redelivery is harmless. An
 //! event that is illegal in its state folds to `Corrupt`, after which nothing more is decided.
 
-pub mod ending;
-pub mod intake;
-pub mod planning;
-pub mod rules;
-pub mod running;
-pub mod steps;
-pub mod verification;
-pub mod waits;
-
 mod context;
 mod effective;
+pub mod ending;
 mod fold;
 mod held;
 mod influence;
+pub mod intake;
+pub mod planning;
 mod reading;
 mod reservation;
+pub mod running;
 mod state;
 mod step;
+pub mod steps;
 mod undoing;
+pub mod verification;
+pub mod waits;
 
 pub use self::{
     effective::EffectiveStep,

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use compiler::rules::Rules;
 use contracts::{
     event::Event,
     events::{
@@ -15,7 +16,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use crate::{execution::rules::Rules, skill};
+use crate::skill;
 
 /// The hold history of one scope.
 #[derive(Debug, Clone, PartialEq, Default)]

@@ -13,13 +13,9 @@
 //! * [`record`], [`trace`]: read views of an execution and its history
 //! * [`evidence`]: proofs for third parties that the log was not modified
 
-pub mod binding;
 pub mod budget;
 pub mod catalogue;
-pub mod compile;
-pub mod condition;
 pub mod diff;
-pub mod draft;
 pub mod evidence;
 pub mod execution;
 pub mod hold;
@@ -28,6 +24,5 @@ pub mod notices;
 pub mod policy;
 pub mod record;
 pub mod schedule;
-pub mod schema;
 pub mod skill;
 pub mod trace;

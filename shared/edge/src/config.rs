@@ -4,8 +4,13 @@
 //! * [`origins`]: the origins allowed to call the API from a browser
 //! * [`settings`]: a short description of each setting
 
+pub mod archive;
+pub mod origins;
+pub mod settings;
+
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
+use auth::secret::Secret;
 use contracts::event::Service;
 use journal::{
     broker::Durability,
@@ -17,10 +22,6 @@ use telemetry::{logging::LogFormat, trace::settings::Traces};
 
 use self::archive::Archive;
 use crate::http::tls;
-
-pub mod archive;
-pub mod origins;
-pub mod settings;
 
 /// The default limit on executions queued to start. One process of each service handles this many in about twenty
 /// seconds. A longer queue would mean unacceptable waits, whereas a rejected caller can retry shortly.
@@ -93,26 +94,6 @@ impl Default for Checkpoints {
     }
 }
 
-/// A string that is never printed.
-#[derive(Clone)]
-pub struct Secret(String);
-
-impl Secret {
-    pub fn of(text: &str) -> Self {
-        Self(text.to_owned())
-    }
-
-    pub fn reveal(&self) -> &str {
-        &self.0
-    }
-}
-
-impl std::fmt::Debug for Secret {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("(secret)")
-    }
-}
-
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     #[error("invalid value `{value}` for `{name}`: {expected}")]
@@ -165,12 +146,12 @@ pub mod names {
     pub const ADDRESS_FILE: &str = "CONTROL_PLANE_ADDRESS_FILE";
     pub const LOG: &str = "CONTROL_PLANE_LOG";
     pub const LOG_FORMAT: &str = "CONTROL_PLANE_LOG_FORMAT";
-    pub const PRINCIPALS_FILE: &str = "CONTROL_PLANE_PRINCIPALS_FILE";
+    pub const PRINCIPALS_FILE: &str = auth::principals::PRINCIPALS_FILE;
     /// A file in the format of `schemas/configuration/identity-providers.json`.
     pub const IDENTITY_PROVIDERS_FILE: &str = "CONTROL_PLANE_IDENTITY_PROVIDERS_FILE";
     /// A file with the key that encrypts browser sessions. It must be the same for every intake and projector. The
     /// key on the first line encrypts new sessions. Further lines contain older keys whose sessions remain valid.
-    pub const SESSION_KEY_FILE: &str = "CONTROL_PLANE_SESSION_KEY_FILE";
+    pub const SESSION_KEY_FILE: &str = auth::principals::SESSION_KEY_FILE;
     /// A comma-separated list of origins allowed to call the API from a browser. Empty by default.
     pub const ALLOWED_ORIGINS: &str = "CONTROL_PLANE_ALLOWED_ORIGINS";
     pub const DATABASE_URL: &str = "CONTROL_PLANE_DATABASE_URL";
@@ -194,6 +175,15 @@ pub mod names {
 }
 
 impl Config {
+    /// Loads the principals file and the identity providers.
+    pub fn principals(&self) -> anyhow::Result<auth::principals::Principals> {
+        auth::principals::Principals::configured(
+            self.principals_file.as_deref(),
+            self.identity_providers_file.as_deref(),
+            self.session_key.as_ref(),
+        )
+    }
+
     pub fn from_env() -> Result<Self, ConfigError> {
         let listen = parsed(
             names::LISTEN,
@@ -377,7 +367,7 @@ fn secret_file(name: &'static str) -> Result<Option<Secret>, ConfigError> {
         return Ok(None);
     };
     match std::fs::read_to_string(path) {
-        Ok(text) => Ok(Some(Secret(text.trim_end().to_owned()))),
+        Ok(text) => Ok(Some(Secret::of(text.trim_end()))),
         Err(source) => Err(ConfigError::Unreadable { name, source }),
     }
 }

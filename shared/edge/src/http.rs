@@ -19,6 +19,7 @@ pub mod tls;
 
 use std::time::Duration;
 
+use auth::principals::Unauthenticated;
 use axum::{
     Json,
     http::{
@@ -31,8 +32,6 @@ use contracts::{
     problem::{Code, MEDIA_TYPE, Problem},
     registry::{OperationName, Resource, routing},
 };
-
-use crate::principals::Unauthenticated;
 
 /// The path prefix for operations.
 pub use contracts::registry::routing::PREFIX;

@@ -10,10 +10,7 @@
 
 pub mod config;
 pub mod http;
-pub mod identity;
 pub mod micro;
-pub mod principals;
 pub mod probes;
 pub mod serve;
 pub mod session;
-pub mod watched;

@@ -7,8 +7,13 @@
 //! * [`forgery`]: cross-site request forgery (CSRF) protection
 //! * [`codes`]: single-use sign-in codes
 
+mod at_provider;
+pub mod codes;
+pub mod forgery;
+
 use std::sync::Arc;
 
+use auth::{cookie, principals::Unauthenticated};
 use axum::{
     Json, Router,
     extract::{Request, State},
@@ -18,6 +23,10 @@ use axum::{
     },
     response::{IntoResponse as _, Response},
     routing::get,
+};
+use compiler::{
+    input::{fitting, invalid, one_finding},
+    schema::findings::INVALID_VALUE,
 };
 use contracts::registry::routing::{SESSION, SIGN_IN, SIGN_IN_ANSWER};
 use schemars::{JsonSchema, schema_for};
@@ -29,17 +38,9 @@ use crate::{
     http::{
         Refused, body,
         door::{Caller, Door},
-        input::{INVALID_VALUE, fitting, invalid, one_finding},
         single,
     },
-    principals::Unauthenticated,
 };
-
-mod at_provider;
-pub mod codes;
-pub mod cookie;
-pub mod forgery;
-pub mod seal;
 
 /// Determines whether a request arrived over an encrypted connection.
 #[derive(Debug, Clone, Copy)]

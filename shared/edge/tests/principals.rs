@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use auth::principals::{Document, given::GivenGrant, voters::lacking};
 use contracts::{bundle::Bundle, registry::Grant, time::Timestamp};
-use edge::principals::{Document, given::GivenGrant, voters::lacking};
 use policy::engine::Engine;
 use serde_json::{Value, json};
 

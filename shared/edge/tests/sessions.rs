@@ -4,18 +4,16 @@
 
 use std::time::Duration;
 
+use auth::{
+    cookie,
+    seal::{Purpose, Seal},
+    secret::Secret,
+};
 use axum::{
     body::{Body, to_bytes},
     http::{HeaderMap, HeaderName, HeaderValue, Method, Request},
 };
-use edge::{
-    config::Secret,
-    session::{
-        codes::Codes,
-        cookie, forgery,
-        seal::{Purpose, Seal},
-    },
-};
+use edge::session::{codes::Codes, forgery};
 
 const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use auth::principals::Principal;
 use axum::http::{HeaderMap, HeaderValue, Uri};
 use contracts::{
     event::EventName,
@@ -10,7 +11,6 @@ use contracts::{
     registry::{FeedName, Grant, OperationName},
     subject::AggregateKind,
 };
-use edge::principals::Principal;
 use projector::{feed::parameters::FeedParameters, query::cursor::List};
 use serde_json::json;
 

@@ -1,10 +1,8 @@
 //! Plan drafts, compiled with only the built-in skills.
 
+use compiler::compile::{Compiled, Refused, Source, compile};
 use contracts::{canonical, events::planner::PlanSource, plan::Plan};
-use domain::{
-    catalogue::Catalogue,
-    compile::{Compiled, Refused, Source, compile},
-};
+use domain::catalogue::Catalogue;
 use edge::http::body;
 use serde_json::Value;
 

@@ -46,7 +46,7 @@ fn accepted_is_valid(operation: OperationName, sent: &Map<String, Value>) -> boo
     match &parsed {
         Ok(()) => {
             let schema = entry.input().to_value();
-            let faults = domain::schema::faults(&schema, &Value::Object(sent.clone()));
+            let faults = compiler::schema::faults(&schema, &Value::Object(sent.clone()));
             let mut faults = faults.unwrap();
             // Size limits are enforced where a value is used, not where it is parsed. Tests against running
             // services cover them.

@@ -1,10 +1,10 @@
 //! Fuzz target for the key sets (JWKS) of identity providers.
 
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use edge::identity::{
+use auth::identity::{
     keys::{BYTES_MAX, Keys},
     token::Token,
 };
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 
 use crate::Reached;
 

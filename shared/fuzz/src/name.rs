@@ -2,6 +2,7 @@
 
 use std::{any::type_name, fmt::Debug, str::FromStr};
 
+use compiler::skills::EntryPoint;
 use contracts::{
     canonical::Digest,
     ids::{
@@ -12,7 +13,6 @@ use contracts::{
     registry::{Grant, Role},
     time::Timestamp,
 };
-use domain::catalogue::EntryPoint;
 use schemars::JsonSchema;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -104,7 +104,7 @@ where
     assert_eq!(serde_json::to_value(&parsed).unwrap(), json);
     assert_eq!(serde_json::from_value::<T>(json.clone()).unwrap(), parsed);
     let schema = schemars::schema_for!(T).to_value();
-    let faults = domain::schema::faults(&schema, &json).unwrap();
+    let faults = compiler::schema::faults(&schema, &json).unwrap();
     assert!(
         faults.is_empty(),
         "{text:?} parses as {} but does not match its schema: {faults:?}",

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use edge::principals::Document;
+use auth::principals::Document;
 
 use crate::Reached;
 

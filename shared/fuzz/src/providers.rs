@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use edge::identity::document::Document;
+use auth::identity::document::Document;
 
 use crate::Reached;
 

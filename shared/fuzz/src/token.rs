@@ -2,13 +2,13 @@
 
 use std::sync::LazyLock;
 
-use axum::http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use ed25519_dalek::SigningKey;
-use edge::{
+use auth::{
     identity::{TOKEN_BYTES_MAX, is_alike, keys::Keys, token::Token},
     principals::bearer,
 };
+use axum::http::{HeaderMap, HeaderValue, header::AUTHORIZATION};
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use ed25519_dalek::SigningKey;
 use serde_json::json;
 
 use crate::Reached;
@@ -18,6 +18,7 @@ pub const PROPERTIES: &[&str] = &["a bearer", "a token", "a valid signature"];
 /// The public key for the signed tokens in the corpus. The private key is not secret, because it protects nothing.
 static KEYS: LazyLock<Keys> = LazyLock::new(|| {
     let public = SigningKey::from_bytes(&[7; 32]).verifying_key();
+
     let x = URL_SAFE_NO_PAD.encode(public.as_bytes());
     let keys = json!({ "keys": [{ "kty": "OKP", "crv": "Ed25519", "kid": "one", "x": x }] });
     Keys::parse(keys.to_string().as_bytes()).unwrap()

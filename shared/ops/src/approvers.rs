@@ -6,12 +6,12 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use contracts::{bundle::Bundle, facts::Eligible, ids::WorkspaceId, registry::Grant};
-use edge::principals::{
+use auth::principals::{
     Document,
     given::GivenGrant,
     voters::{Lack, lacking},
 };
+use contracts::{bundle::Bundle, facts::Eligible, ids::WorkspaceId, registry::Grant};
 use host::clock::{Ambient as _, System};
 use policy::{bounds, engine::Engine};
 use terminal::{

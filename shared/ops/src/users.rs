@@ -3,9 +3,10 @@
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
 use anyhow::Context as _;
+use auth::principals::Document;
 use client::secrets::{random_text, write_private};
 use contracts::{canonical::Digest, event::Service, ids::WorkspaceId};
-use edge::{config::archive, principals::Document};
+use edge::config::archive;
 use journal::{
     broker::User,
     layout::StreamCount,

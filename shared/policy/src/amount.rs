@@ -4,12 +4,12 @@
 //! a valid amount. The mismatch is then recorded as a fact, so that an unreadable amount is never mistaken for no
 //! amount.
 
+use compiler::binding::{self, Binding, Forms};
 use contracts::{
     facts::{Amount, Misfit, Unread},
     manifest::AmountPointer,
     wording::minor_digits,
 };
-use domain::binding::{self, Binding, Forms};
 use serde_json::Value;
 
 /// The largest amount. Other JSON readers would round larger integers.

@@ -12,6 +12,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compiler::{
+    binding::{self, Forms},
+    rules::Rules,
+};
 use contracts::{
     canonical::{Version, decimal},
     events::intake::IntentReceived,
@@ -21,11 +25,7 @@ use contracts::{
     manifest::{ActionDefinition, AmountPointer},
     plan::{Plan, PlanStep},
 };
-use domain::{
-    binding::{self, Forms},
-    catalogue::Catalogue,
-    execution::rules::Rules,
-};
+use domain::catalogue::Catalogue;
 use serde_json::Value;
 
 use crate::{

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compiler::binding::{self, Bound, Place};
 use contracts::{
     facts::{Amount, Facts, PlanFlow, StepFacts},
     ids::StepId,
@@ -14,7 +15,6 @@ use contracts::{
     manifest::{Effect, OPEN_WORLD},
     plan::Plan,
 };
-use domain::binding::{self, Bound, Place};
 use serde_json::Value;
 
 pub fn of(plan: &Plan, facts: &BTreeMap<StepId, StepFacts>) -> PlanFlow {

@@ -1,12 +1,9 @@
 //! The event that this binary's deciders derive for comparison with a recorded one.
 
+use compiler::rules::Rules;
 use contracts::{event::Event, events::RULES, record::Recorded};
-use domain::{
-    catalogue::Catalogue,
-    execution::{intake::Decision, rules::Rules},
-};
-use policy::verifier::Judge;
-use policy::{ENGINE_VERSION, judges_as};
+use domain::{catalogue::Catalogue, execution::intake::Decision};
+use policy::{ENGINE_VERSION, judges_as, verifier::Judge};
 
 use crate::{
     moment::Moment,

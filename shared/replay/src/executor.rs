@@ -7,6 +7,10 @@
 
 use std::collections::BTreeSet;
 
+use compiler::{
+    schema,
+    skills::{Builtin, EntryPoint, InstalledSkill},
+};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -15,13 +19,12 @@ use contracts::{
     record::Recorded,
 };
 use domain::{
-    catalogue::{Builtin, Catalogue, EntryPoint, InstalledSkill},
+    catalogue::Catalogue,
     execution::{
         EffectiveStep, Execution, Known, Run, Step, StepState,
         ending::{self, Failure, Outcome, Success},
         running::{self, Context},
     },
-    schema,
 };
 use serde_json::Value;
 use uuid::Uuid;

@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 
+use compiler::rules::Rules;
 use contracts::{
     ids::{ExecutionId, WorkspaceId},
     record::{Head, Recorded},
@@ -12,7 +13,7 @@ use contracts::{
 };
 use domain::{
     budget::Budget,
-    execution::{Execution, Known, Stage, rules::Rules},
+    execution::{Execution, Known, Stage},
     hold::Holds,
     policy::Policy,
     schedule::Schedule,

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use compiler::schema::join;
 use contracts::{
     envelope::{Attributes, Fields, Headers},
     event::Service,
     record::{Cause, Head, Recorded},
 };
-use domain::schema::join;
 use journal::stored::Raw;
 use serde_json::Value;
 

@@ -9,12 +9,12 @@ use std::{
     },
 };
 
+use auth::principals::Principals;
 use axum::Router;
 use contracts::{event::Service, time::Timestamp};
 use edge::{
     config::{Config, WAITING_MAX},
     http::door::{Door, Limits},
-    principals::Principals,
 };
 use host::{clock::Ambient, process::Host};
 use journal::{delivery::ACK_WAIT, jetstream::BrokerTls, memory::MemoryJournal};

@@ -7,6 +7,7 @@ use std::{
     sync::LazyLock,
 };
 
+use auth::principals::{Credential, Document, token, token_hash};
 use contracts::{
     bundle::{self, Trust, TrustedKey, TrustedPublisher},
     facts::ActorType,
@@ -15,7 +16,6 @@ use contracts::{
     limit::{Limit, Window},
     manifest::SkillManifest,
 };
-use edge::principals::{Credential, Document, token, token_hash};
 use serde_json::{Map, Value, json};
 use skills::{
     key::{keygen, public_key_text},
@@ -293,6 +293,7 @@ fn limited() -> String {
 @reason("a human looks at every further note of a day")
 forbid (principal, action == Action::"runAutonomous", resource == SkillAction::"shop/note")
 unless {{ context has limits.notes && context.limits.notes.count <= {NOTES_MAX} }};
+
 "#
     )
 }

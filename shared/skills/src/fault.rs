@@ -1,7 +1,7 @@
 //! Manifest errors, with their codes from the reference contract.
 
+use compiler::schema::InvalidSchema;
 use contracts::{manifest::VerificationIssue, time::Timestamp};
-use domain::schema::InvalidSchema;
 
 use crate::{
     canonical::NoCanonicalForm,

@@ -3,12 +3,9 @@
 //! The review is separate from [`mod@crate::verify`], which replay uses to rederive every installation. A skill
 //! that was installed before a review rule existed therefore stays installed.
 
-use contracts::{
-    ids::ActionName,
-    manifest::{ActionDefinition, Effect, Playbook, SkillManifest, VerificationIssue},
-    plan::Finding,
-};
-use domain::{
+mod playbooks;
+
+use compiler::{
     draft::{self, Findings},
     schema::{
         Described, at,
@@ -18,14 +15,17 @@ use domain::{
         join, types,
     },
 };
+use contracts::{
+    ids::ActionName,
+    manifest::{ActionDefinition, Effect, Playbook, SkillManifest, VerificationIssue},
+    plan::Finding,
+};
 use serde_json::{Map, Value};
 
 use crate::{
     fault::{Code, Fault},
     verify::of_manifest,
 };
-
-mod playbooks;
 
 /// The fields of `metadata` that the control plane reads.
 const READ: [&str; 3] = ["description", "actions", "playbooks"];

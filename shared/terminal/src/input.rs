@@ -8,8 +8,8 @@ use std::{
 };
 
 use client::failure::Failure;
+use compiler::input::fitting;
 use contracts::canonical::reading::{Reader, file, places, text};
-use edge::http::input::fitting;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use compiler::schema::{join, types};
 use contracts::manifest::{ActionDefinition, AmountPointer, DeclaredRisk, Effect, OPEN_WORLD};
-use domain::schema::{join, types};
 use serde_json::Value;
 
 /// The maximum depth of inspected input fields, and the maximum number of schemas visited per action.

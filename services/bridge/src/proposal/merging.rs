@@ -1,6 +1,6 @@
 //! Three-way merge and comparison of JSON documents.
 
-use domain::schema::join;
+use compiler::schema::join;
 use serde::Serialize;
 use serde_json::{Map, Value};
 

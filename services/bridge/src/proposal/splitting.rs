@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, ops::Add};
 
+use compiler::schema::{self, manifest_patterns_bytes_max};
 use contracts::{canonical::reading::Reader, events::RULES, size::INPUT_BYTES_MAX};
-use domain::schema::{self, manifest_patterns_bytes_max};
 use serde_json::Value;
 
 /// The limits on the actions of one manifest. They reserve 5% of an installation request for the rest of the

@@ -139,6 +139,6 @@ fn http(described: &Described) -> &HttpApi {
 }
 
 fn accepts(action: &ActionDefinition, inputs: &Value) -> bool {
-    let faults = domain::schema::faults(&action.input, inputs);
+    let faults = compiler::schema::faults(&action.input, inputs);
     faults.unwrap().is_empty()
 }

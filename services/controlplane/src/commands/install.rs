@@ -7,9 +7,9 @@ use std::{
 };
 
 use anyhow::Context as _;
+use auth::principals::Document;
 use client::{context::NatsTls, failure::Failure};
 use contracts::ids::WorkspaceId;
-use edge::principals::Document;
 use journal::{
     broker::{ServerConfig, ServerTls},
     jetstream::{ConnectOptions, InstallOptions, Installed},

@@ -11,6 +11,7 @@ use std::{
 };
 
 use anyhow::Context as _;
+use auth::principals::{Credential, Document, given::GivenGrant, token_hash};
 use client::{
     context::Identity,
     failure::Failure,
@@ -22,7 +23,6 @@ use contracts::{
     registry::Role,
     time::Timestamp,
 };
-use edge::principals::{Credential, Document, given::GivenGrant, token_hash};
 use host::clock::{Ambient as _, System};
 use journal::permissions::caller_name;
 use local::up::directory::CREDENTIALS;

@@ -387,7 +387,7 @@ impl Desk {
         );
         let mut whole: Map<String, Value> = schema.as_object().unwrap().clone();
         whole.insert("components".to_owned(), self.document["components"].clone());
-        let faults = domain::schema::faults(&whole.into(), &body).unwrap();
+        let faults = compiler::schema::faults(&whole.into(), &body).unwrap();
         assert!(faults.is_empty(), "{name}: {faults:#?}\n{body:#}");
     }
 }
@@ -452,7 +452,7 @@ async fn every_example_succeeds_with_a_documented_response() {
 /// A placeholder that appears in no example would replace nothing, and no other test would detect that.
 #[test]
 fn every_placeholder_appears_in_an_example() {
-    let document = contracts::registry::openapi::document().to_string();
+    let document = apidocs::openapi::document().to_string();
     for name in [
         WORKSPACE,
         PERSON,

@@ -1,15 +1,13 @@
 //! Parses a worker's reply.
 
+use compiler::binding::size;
 use contracts::{
     canonical::{decimal, reading::Reader},
     events::executor::{EffectOutcome, Unavailable},
     size::RESULT_BYTES_MAX,
 };
-use domain::{
-    binding::size,
-    execution::ending::{
-        ACCEPTED_MS_DEFAULT, CODE_CHARS_MAX, Failure, MESSAGE_CHARS_MAX, Returned, workers_code,
-    },
+use domain::execution::ending::{
+    ACCEPTED_MS_DEFAULT, CODE_CHARS_MAX, Failure, MESSAGE_CHARS_MAX, Returned, workers_code,
 };
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::Value;

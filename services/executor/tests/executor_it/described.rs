@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use contracts::{event::EventName, registry::asyncapi};
+use apidocs::asyncapi;
+use contracts::event::EventName;
 use journal::request::{Reply, skill_subject};
 use serde_json::{Map, Value, json};
 

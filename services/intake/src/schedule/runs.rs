@@ -7,6 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
+use auth::principals::Principal;
 use axum::http::HeaderMap;
 use contracts::{
     event::Service,
@@ -21,10 +22,7 @@ use domain::{
     execution::Execution,
     schedule::{Definition, Schedule, run, timing::Timing},
 };
-use edge::{
-    http::door::{Caller, Vouched},
-    principals::Principal,
-};
+use edge::http::door::{Caller, Vouched};
 use host::{
     aggregate::confirmed,
     engine::{self, Handle},

@@ -1,7 +1,7 @@
 use std::{path::Path, time::Duration};
 
+use auth::principals::{self, Document, Principals, PrincipalsError};
 use contracts::{canonical::Digest, facts::ActorType, problem::Code, registry::Grant};
-use edge::principals::{self, Document, Principals, PrincipalsError};
 use host::clock::{Ambient as _, System};
 use serde_json::json;
 

@@ -2,6 +2,7 @@
 
 use std::{sync::LazyLock, time::Duration};
 
+use apidocs::{asyncapi, capabilities, openapi};
 use contracts::{
     problem::Code,
     registry::{self, Kind, OperationName},
@@ -15,7 +16,7 @@ use crate::{
     world::{WORKSPACE, World},
 };
 
-static DESCRIBED: LazyLock<Value> = LazyLock::new(registry::asyncapi::document);
+static DESCRIBED: LazyLock<Value> = LazyLock::new(asyncapi::document);
 
 async fn send(
     world: &World,
@@ -364,11 +365,11 @@ async fn nats_service_discovery_reports_endpoints_and_statistics() {
 async fn api_descriptions_are_served_without_authentication() {
     let world = World::alone().await;
     let document = caller::get(world.address, "/openapi.json").await;
-    assert_eq!(document.ok(), &registry::openapi::document());
+    assert_eq!(document.ok(), &openapi::document());
     let document = caller::get(world.address, "/asyncapi.json").await;
-    assert_eq!(document.ok(), &registry::asyncapi::document());
+    assert_eq!(document.ok(), &asyncapi::document());
     let catalogue = caller::get(world.address, "/v1/capabilities").await;
-    assert_eq!(catalogue.ok(), &registry::catalogue::document());
+    assert_eq!(catalogue.ok(), &capabilities::document());
     caller::post(world.address, "/v1/capabilities", &[], b"")
         .await
         .is(Code::MethodNotAllowed);

@@ -26,7 +26,7 @@ fn places(value: &Value, at: &str, found: &mut Vec<String>) {
     match value {
         Value::Object(members) => {
             for (name, member) in members {
-                places(member, &domain::schema::join(at, name), found);
+                places(member, &compiler::schema::join(at, name), found);
             }
         }
         Value::Array(items) => {

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use edge::{config::names, identity::document::Document};
+use auth::identity::document::Document;
+use edge::config::names;
 use expect_test::{expect, expect_file};
 use serde_json::{Value, json};
 use testkit::process::Process;

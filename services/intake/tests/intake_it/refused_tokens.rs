@@ -1,6 +1,6 @@
 //! Invalid tokens, each with the reason expected in the response.
 
-use edge::identity::TOKEN_BYTES_MAX;
+use auth::identity::TOKEN_BYTES_MAX;
 use ring::hmac;
 use serde_json::{Value, json};
 use testkit::issuer::{SigningKey, compact, encoded, key_set};

@@ -10,6 +10,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use auth::principals::{self, Credential, Document, Principals};
 use contracts::{
     canonical::Digest,
     event::{Event, Service},
@@ -35,7 +36,6 @@ use edge::{
         server::{self, Bounds},
     },
     micro,
-    principals::{self, Credential, Document, Principals},
 };
 use host::{
     aggregate,
@@ -65,6 +65,7 @@ use tokio_util::sync::CancellationToken;
 use crate::caller::{self, Answer};
 
 pub const WORKSPACE: &str = "acme";
+
 /// The workspace that only `eve` belongs to.
 pub const ELSEWHERE: &str = "elsewhere";
 

@@ -7,11 +7,12 @@ use std::{
     sync::Arc,
 };
 
+use auth::principals::Document;
 use client::{
     context::{Identity, NatsTls},
     failure::Failure,
 };
-use edge::{http::tls::Tls, principals::Document};
+use edge::http::tls::Tls;
 use journal::chain;
 use notifier::destinations::Destinations;
 use terminal::screen::Screen;

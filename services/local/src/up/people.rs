@@ -7,13 +7,13 @@ use std::{
 };
 
 use anyhow::Context as _;
+use auth::principals::{Credential, Document, token_hash};
 use client::{
     context::Identity,
     failure::Failure,
     secrets::{random_text, write_private},
 };
 use contracts::{facts::ActorType, ids::WorkspaceId, registry::Role};
-use edge::principals::{Credential, Document, token_hash};
 
 use super::directory::Directory;
 

@@ -2,20 +2,17 @@
 
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
+use compiler::skills::InstalledSkill;
 use contracts::{
     bundle::BundleFinding,
     canonical::Digest,
     event::Event,
     events::intake::{PolicyActivationRequested, ScheduleCreated, ScheduleDisabled},
     facts::{Actor, Amount},
-    ids::PrincipalId,
-    ids::{ActionName, Pin, SkillKey, SkillVersion, StepId, WorkspaceId},
+    ids::{ActionName, Pin, PrincipalId, SkillKey, SkillVersion, StepId, WorkspaceId},
     operations::{
         approval::{EarlierEffect, InputChange},
-        execution::Comment,
-    },
-    operations::{
-        execution::{ExecutionRecord, OpenApproval},
+        execution::{Comment, ExecutionRecord, OpenApproval},
         policy::BundleState,
         skill::SkillStatus,
     },
@@ -26,14 +23,12 @@ use contracts::{
     time::Timestamp,
 };
 use domain::{
-    catalogue::InstalledSkill,
-    execution::Known,
-    record,
+    execution::{Block, Known},
+    record::{self, review::Review},
     schedule::Schedule,
     skill::{self, Skill},
     trace,
 };
-use domain::{execution::Block, record::review::Review};
 use journal::stored::{Entry, Raw};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

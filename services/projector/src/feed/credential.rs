@@ -5,11 +5,12 @@ use std::{
     time::Duration,
 };
 
+use auth::principals::Principal;
 use axum::http::{
     HeaderMap,
     header::{AUTHORIZATION, COOKIE},
 };
-use edge::{http::door::Door, principals::Principal};
+use edge::http::door::Door;
 use tokio::time::Instant;
 
 use crate::api::Api;

@@ -5,6 +5,7 @@
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
+use auth::principals::Principal;
 use axum::{
     http::{HeaderMap, StatusCode},
     response::{
@@ -23,7 +24,7 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::trace::Payloads;
-use edge::{http::Refused, principals::Principal};
+use edge::http::Refused;
 use futures::stream;
 use host::{aggregate::known, process::Host};
 use tokio::time::{sleep, timeout};

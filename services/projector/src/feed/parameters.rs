@@ -2,9 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use auth::principals::Principal;
 use axum::{
     extract::Query,
     http::{HeaderMap, Uri},
+};
+use compiler::{
+    input::{DUPLICATE_MEMBER, invalid},
+    schema::findings::{INVALID_VALUE, UNKNOWN_MEMBER, finding},
 };
 use contracts::{
     event::{Event, EventName},
@@ -17,13 +22,7 @@ use contracts::{
     registry::{Feed, Grant, Place},
     subject::{AggregateKind, ROOT},
 };
-use edge::{
-    http::{
-        input::{DUPLICATE_MEMBER, INVALID_VALUE, UNKNOWN_MEMBER, finding, invalid},
-        single,
-    },
-    principals::Principal,
-};
+use edge::http::single;
 use serde_json::Value;
 
 use super::workspace::Filter;
@@ -67,7 +66,7 @@ impl FeedParameters {
     }
 
     fn wrong(&mut self, name: &str, code: &str, message: &str) {
-        let path = domain::schema::join("", name);
+        let path = compiler::schema::join("", name);
         self.findings.push(finding(path, code, message.to_owned()));
     }
 

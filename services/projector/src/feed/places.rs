@@ -7,11 +7,11 @@ use std::{
     time::Duration,
 };
 
+use auth::principals::Principal;
 use contracts::{
     ids::{PrincipalId, WorkspaceId},
     problem::{Code, Problem},
 };
-use edge::principals::Principal;
 use telemetry::metrics::{Metrics, requests::InFlight};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},

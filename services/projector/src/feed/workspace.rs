@@ -9,6 +9,7 @@
 
 use std::{convert::Infallible, sync::Arc};
 
+use auth::principals::Principal;
 use axum::{
     http::HeaderMap,
     response::{
@@ -22,7 +23,7 @@ use contracts::{
     record::Recorded,
     registry::Feed as Described,
 };
-use edge::{http::Refused, principals::Principal};
+use edge::http::Refused;
 use futures::stream;
 use journal::chain;
 use tokio::time::{Instant, sleep_until};

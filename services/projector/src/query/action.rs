@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use auth::principals::Principal;
+use compiler::{
+    schema::findings::INVALID_VALUE,
+    skills::{EntryPoint, InstalledSkill},
+};
 use contracts::{
     ids::{ActionName, SkillKey, WorkspaceId},
     manifest::ActionDefinition,
@@ -13,8 +18,7 @@ use contracts::{
     problem::Problem,
     registry::OperationName,
 };
-use domain::catalogue::{Catalogue, EntryPoint, InstalledSkill};
-use edge::{http::input::INVALID_VALUE, principals::Principal};
+use domain::catalogue::Catalogue;
 use futures::future::join_all;
 use tokio::time::Instant;
 

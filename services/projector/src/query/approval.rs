@@ -1,12 +1,12 @@
 //! `controlPlane.approval.list`
 
+use auth::principals::Principal;
 use contracts::{
     operations::approval::{ApprovalSummary, ListInput, ListOutput},
     problem::Problem,
     registry::{Grant, OperationName},
     time::Timestamp,
 };
-use edge::principals::Principal;
 
 use super::{Findings, cursor::List};
 use crate::{

@@ -2,8 +2,8 @@
 //! because the list contains only what the caller may see.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use compiler::schema::findings::INVALID_VALUE;
 use contracts::{canonical::Digest, ids::WorkspaceId, registry::OperationName};
-use edge::http::input::INVALID_VALUE;
 use serde::Serialize;
 use serde_json::Value;
 

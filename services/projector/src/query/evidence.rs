@@ -1,6 +1,7 @@
 //! `controlPlane.evidence.checkpoint` and `.get`
 
 use anyhow::Context as _;
+use auth::principals::Principal;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use contracts::{
     canonical::Digest,
@@ -15,7 +16,7 @@ use domain::evidence::{
     growth::Proofs,
     shown::{DecidedOn, Shown},
 };
-use edge::{config::Checkpoints, principals::Principal};
+use edge::config::Checkpoints;
 
 use crate::{
     api::{Api, unreadable},

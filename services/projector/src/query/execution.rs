@@ -1,5 +1,7 @@
 //! `controlPlane.execution.get` and `.list`
 
+use auth::principals::Principal;
+use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
     ids::ExecutionId,
     operations::{
@@ -17,7 +19,6 @@ use domain::{
     execution::Execution,
     record::{self, explained, progress::Progress},
 };
-use edge::{http::input::INVALID_VALUE, principals::Principal};
 
 use super::{Findings, cursor::List, trace, values};
 use crate::{

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use auth::principals::Principal;
 use contracts::{
     event::Service,
     operations::health::{GetInput, GetOutput, ServiceHealth, ServiceState},
     position::Positions,
     problem::Problem,
 };
-use edge::principals::Principal;
 use host::health::Why;
 use journal::{Unavailable, chain, fault::Fault, presence::Presence};
 use tokio::time::Instant;

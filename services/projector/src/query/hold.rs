@@ -1,12 +1,12 @@
 //! `controlPlane.hold.list`
 
+use auth::principals::Principal;
 use contracts::{
     hold::Hold,
     operations::hold::{ListInput, ListOutput},
     position::{Position, Positions, StreamId},
     problem::Problem,
 };
-use edge::principals::Principal;
 use tokio::time::Instant;
 
 use super::skill::unconfirmed;

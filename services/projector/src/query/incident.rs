@@ -1,5 +1,6 @@
 //! `controlPlane.incident.list`
 
+use auth::principals::Principal;
 use contracts::{
     ids::IncidentId,
     operations::{
@@ -10,7 +11,6 @@ use contracts::{
     registry::OperationName,
     time::Timestamp,
 };
-use edge::principals::Principal;
 
 use super::{Findings, cursor::List};
 use crate::{

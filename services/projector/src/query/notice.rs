@@ -1,11 +1,11 @@
 //! `controlPlane.notice.list`
 
+use auth::principals::Principal;
 use contracts::{
     operations::notice::{ListInput, ListOutput},
     position::{Position, Positions, StreamId},
     problem::Problem,
 };
-use edge::principals::Principal;
 use tokio::time::Instant;
 
 use super::skill::unconfirmed;

@@ -6,8 +6,15 @@
 //! * [`engines`]: the cache of loaded bundles, and the threads that evaluate them
 //! * [`simulated`]: the verdicts that a different bundle would have produced
 
+mod again;
+pub mod bundles;
+pub mod engines;
+mod limited;
+pub mod simulated;
+
 use std::collections::{BTreeMap, BTreeSet};
 
+use auth::principals::Principal;
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -20,7 +27,6 @@ use contracts::{
     record::Recorded,
     time::Timestamp,
 };
-use edge::principals::Principal;
 use policy::{
     annotations::Annotations,
     engine::Engine,
@@ -33,13 +39,6 @@ use crate::{
     api::{Api, unreadable},
     log::{self, History},
 };
-
-pub mod bundles;
-pub mod engines;
-pub mod simulated;
-
-mod again;
-mod limited;
 
 pub async fn explain(
     api: &Api,

@@ -1,5 +1,6 @@
 //! `controlPlane.schedule.list`
 
+use auth::principals::Principal;
 use contracts::{
     ids::ScheduleId,
     operations::schedule::{ListInput, ListOutput, ScheduleSummary},
@@ -8,7 +9,6 @@ use contracts::{
     time::Timestamp,
 };
 use domain::schedule::shown::summary;
-use edge::principals::Principal;
 
 use super::{Findings, cursor::List};
 use crate::{

@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use auth::principals::Principal;
+use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
     events::RULES,
     operations::skill::{ListInput, ListOutput, SkillStatus, VerifyInput, VerifyOutput},
@@ -11,7 +13,6 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::skill::Skill;
-use edge::{http::input::INVALID_VALUE, principals::Principal};
 use host::{aggregate::confirmed, catalogue::FollowError};
 use journal::chain;
 use policy::verifier::check_skill;

@@ -2,6 +2,8 @@
 
 use std::slice;
 
+use auth::principals::Principal;
+use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
     event::Event,
     facts::Actor,
@@ -15,7 +17,6 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::trace::{Payloads, entries};
-use edge::{http::input::INVALID_VALUE, principals::Principal};
 
 use super::Findings;
 use crate::{

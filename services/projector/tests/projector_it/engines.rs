@@ -9,12 +9,12 @@ use std::{
     },
 };
 
+use auth::principals::Principal;
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
     facts::{Actor, ActorType},
 };
-use edge::principals::Principal;
 use policy::shipped::default_bundle;
 use projector::query::policy::engines::{
     self, ENGINES_MAX, Engines, JUDGED_AT_ONCE, TEXT_BYTES_MAX,

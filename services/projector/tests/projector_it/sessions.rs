@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use edge::principals::Document;
+use auth::principals::Document;
 use reqwest::{Client, Method, RequestBuilder, Response};
 use serde_json::{Value, json};
 

@@ -8,13 +8,16 @@ use std::{
     time::Duration,
 };
 
+use auth::{
+    principals::{Credential, Document, token, token_hash},
+    secret::Secret,
+};
 use contracts::{
     event::Service, facts::ActorType, ids::WorkspaceId, registry::routing, time::Timestamp,
 };
 use edge::{
-    config::{Config, Secret},
+    config::Config,
     http::server::{self, Bounds},
-    principals::{Credential, Document, token, token_hash},
     probes::{self, Readiness},
     serve::Work,
 };

@@ -1,11 +1,6 @@
 //! Intents submitted as `CloudEvents`, an alternative way to call `intent.submit`.
 
-use serde_json::{Map, Value, json};
-
-use super::{
-    OperationName,
-    components::{component, reference},
-};
+use super::OperationName;
 use crate::problem::Code;
 
 /// The path to which events are posted.
@@ -32,68 +27,4 @@ pub const OPERATION: OperationName = OperationName::IntentSubmit;
 pub fn errors() -> impl Iterator<Item = Code> {
     let operation = OPERATION.entry().all_errors();
     operation.chain([Code::BatchIncomplete])
-}
-
-/// Returns the supported attributes, each with its schema and description.
-pub(super) fn attributes() -> [(&'static str, Value, &'static str); 5] {
-    [
-        (
-            "specversion",
-            json!({ "type": "string", "const": "1.0" }),
-            "the CloudEvents version.",
-        ),
-        (
-            "id",
-            json!({ "type": "string", "minLength": 1, "maxLength": ID_CHARS_MAX }),
-            "the event ID. Events with the same `source` and `id` are treated as duplicates.",
-        ),
-        (
-            "source",
-            json!({ "type": "string", "minLength": 1, "maxLength": SOURCE_CHARS_MAX }),
-            "a URI reference that identifies the producer that assigns the IDs.",
-        ),
-        (
-            "type",
-            json!({ "type": "string", "const": OPERATION.entry().key }),
-            "the event type. Only this type is accepted.",
-        ),
-        (
-            "traceparent",
-            json!({ "type": "string" }),
-            "W3C trace context. It takes precedence over the request's trace context.",
-        ),
-    ]
-}
-
-/// Returns the schema of an event in structured mode.
-pub(super) fn structured() -> Value {
-    let mut properties: Map<String, Value> = attributes()
-        .into_iter()
-        .map(|(name, mut schema, what)| {
-            if let Some(members) = schema.as_object_mut() {
-                let mut what = what.to_owned();
-                what.get_mut(..1).map(str::make_ascii_uppercase);
-                members.insert("description".to_owned(), what.into());
-            }
-            (name.to_owned(), schema)
-        })
-        .collect();
-    properties.insert(
-        "datacontenttype".to_owned(),
-        json!({ "const": "application/json" }),
-    );
-    properties.insert("data".to_owned(), reference(&component(OPERATION, "Input")));
-    let base64 = json!({
-        "type": "string",
-        "contentEncoding": "base64",
-        "description": "The base64-encoded data, as an alternative to `data`.",
-    });
-    properties.insert("data_base64".to_owned(), base64);
-    json!({
-        "description": "A `CloudEvent` in structured mode. Additional attributes are allowed.",
-        "type": "object",
-        "properties": properties,
-        "required": ["specversion", "id", "source", "type"],
-        "oneOf": [{ "required": ["data"] }, { "required": ["data_base64"] }],
-    })
 }

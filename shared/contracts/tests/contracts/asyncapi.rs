@@ -2,11 +2,12 @@
 
 use std::{collections::BTreeSet, sync::LazyLock};
 
+use apidocs::{asyncapi, openapi};
 use contracts::{
     event::EventName,
     ids::ExecutionId,
     problem::Code,
-    registry::{OperationName, asyncapi, event_key, event_schema, openapi},
+    registry::{OperationName, event_key, event_schema},
     subject::{Shard, Subject},
 };
 use serde_json::{Map, Value, json};

@@ -6,9 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use apidocs::{asyncapi, capabilities, openapi};
 use contracts::{
     event::EventName,
-    registry::{OperationName, asyncapi, catalogue, event_key, event_schema, examples, openapi},
+    registry::{OperationName, event_key, event_schema, examples},
 };
 use serde_json::{Map, Value};
 
@@ -50,7 +51,7 @@ fn the_http_api_documents_match_the_committed_files() {
     agree(
         "http",
         &BTreeMap::from([
-            ("capabilities.json".to_owned(), catalogue::document()),
+            ("capabilities.json".to_owned(), capabilities::document()),
             ("openapi.json".to_owned(), document),
         ]),
     );

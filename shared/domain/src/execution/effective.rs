@@ -5,6 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use compiler::{
+    binding::{self, Binding, Given, Place, Unresolved},
+    rules::Rules,
+};
 use contracts::{
     canonical::Digest,
     facts::{Actor, Amount, StepFacts, is_digest_of},
@@ -19,12 +23,10 @@ use serde_json::Value;
 
 use super::{
     influence::Influence,
-    rules::Rules,
     state::Known,
     step::{Step, StepState, idempotency_key},
     steps::awaits_signal,
 };
-use crate::binding::{self, Binding, Given, Place, Unresolved};
 
 #[derive(Debug, Clone, Copy)]
 pub struct EffectiveStep<'a> {

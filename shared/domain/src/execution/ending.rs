@@ -1,5 +1,6 @@
 //! Turns a worker's response, or the lack of one, into the event that finishes an attempt.
 
+use compiler::{binding, rules::Rules, schema, skills::InstalledSkill};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -17,13 +18,10 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
-    rules::Rules,
     state::{Execution, Known, Run, Stage},
     step::{Step, StepState, idempotency_key},
 };
-use crate::{binding, catalogue::InstalledSkill, schema};
-
-pub use super::step::{CALL_LOST, FACTS_CHANGED};
+pub use crate::execution::step::{CALL_LOST, FACTS_CHANGED};
 
 /// The result of an attempt.
 #[derive(Debug, Clone, PartialEq)]

@@ -6,11 +6,17 @@
 //! * [`steps`]: the steps of a run, and votes on them
 //! * [`interventions`]: resolutions, corrections and retries
 
+mod interventions;
+mod legal;
+mod planning;
+mod steps;
+
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
 
+use compiler::rules::Rules;
 use contracts::{
     event::{Event, EventName},
     events::{
@@ -25,17 +31,8 @@ use contracts::{
     record::Recorded,
 };
 
-use super::{
-    rules::Rules,
-    state::{Caller, Corruption, Execution, Known, Stage, Stop},
-};
-
-mod interventions;
-mod legal;
-mod planning;
-mod steps;
-
-use legal::{Fold, misplaced, running};
+use self::legal::{Fold, misplaced, running};
+use super::state::{Caller, Corruption, Execution, Known, Stage, Stop};
 
 /// Maximum number of comments kept in the state.
 const COMMENTS_MAX: usize = 50;

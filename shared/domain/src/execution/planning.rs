@@ -1,5 +1,6 @@
 //! The planner's decisions: turns an intent or a submitted draft into a plan, a draft request or a rejection.
 
+use compiler::compile::{self, Compiled, Refused, Source};
 use contracts::{
     event::Event,
     events::{
@@ -12,10 +13,7 @@ use contracts::{
 };
 
 use super::state::{Execution, Known, Stage};
-use crate::{
-    catalogue::Catalogue,
-    compile::{self, Compiled, Refused, Source},
-};
+use crate::catalogue::Catalogue;
 
 /// Number of drafts accepted from an external planner before the plan is rejected permanently.
 pub const DRAFTS_MAX: u32 = 5;

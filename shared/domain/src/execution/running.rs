@@ -2,6 +2,7 @@
 //!
 //! [`drive`] returns the due events in a stable order. If only a prefix of them was stored, it returns the rest.
 
+use compiler::binding;
 use contracts::{
     event::Event,
     events::{
@@ -24,9 +25,7 @@ use super::{
     steps::{self, Next},
     undoing,
 };
-use crate::binding;
-
-pub use super::context::Context;
+pub use crate::execution::context::Context;
 
 /// Maximum time that a plan waits for a manual start: 7 days.
 pub const START_EXPIRES_AFTER_MS: u64 = 7 * 24 * 60 * 60 * 1000;

@@ -5,6 +5,10 @@ use std::{
     sync::Arc,
 };
 
+use compiler::{
+    binding::Given,
+    rules::{COMPILER_THAT_ASKS, Rules},
+};
 use contracts::{
     event::EventName,
     events::{
@@ -21,11 +25,7 @@ use contracts::{
     time::Timestamp,
 };
 
-use super::{
-    rules::{COMPILER_THAT_ASKS, Rules},
-    step::{Step, StepState},
-};
-use crate::binding::Given;
+use super::step::{Step, StepState};
 
 /// The state of an execution after some of its events.
 #[derive(Debug, Clone, PartialEq)]

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use compiler::binding::Given;
 use contracts::{
     canonical::Digest,
     events::{
@@ -20,7 +21,6 @@ use contracts::{
 use serde_json::Value;
 
 use super::{influence::Influence, reservation::Reservations};
-use crate::binding::Given;
 
 /// The code for an attempt that was not sent because a skill or policy changed while its start was being stored.
 pub const FACTS_CHANGED: &str = "FACTS_CHANGED";

@@ -4,8 +4,20 @@
 //! * [`skipping`]: whether the step is skipped
 //! * [`warnings`]: the warnings shown to its approvers
 
+mod permission;
+mod skipping;
+mod warnings;
+
 use std::sync::Arc;
 
+use compiler::{
+    binding::{self, Binding},
+    compile,
+    skills::{
+        EntryPoint, InstalledSkill,
+        builtins::{signal_ms, wait_ms},
+    },
+};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -25,30 +37,23 @@ use contracts::{
 };
 use serde_json::{Value, json};
 
+pub use self::permission::Leave;
+use self::{
+    permission::Permission,
+    skipping::{needless, skipped},
+};
+pub(super) use self::{
+    permission::{asks_people, leave},
+    skipping::missed,
+};
 use super::{
     context::{Context, Read, Reason},
     ending::{self, Failure, Outcome},
     state::{Known, Run, Stop},
     step::{Attempt, Block, Step, StepState},
 };
-use crate::{
-    binding::{self, Binding},
-    catalogue::{Catalogue, EntryPoint, InstalledSkill, signal_ms, wait_ms},
-    compile,
-};
-
-mod permission;
-mod skipping;
-mod warnings;
-
-pub use super::step::idempotency_key;
-
-pub use permission::Leave;
-pub(super) use permission::{asks_people, leave};
-
-use permission::Permission;
-pub(super) use skipping::missed;
-use skipping::{needless, skipped};
+use crate::catalogue::Catalogue;
+pub use crate::execution::step::idempotency_key;
 
 /// The next transition of a step.
 pub(super) enum Next {

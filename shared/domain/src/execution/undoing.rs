@@ -3,6 +3,7 @@
 //! Each compensation is a step of the plan, so it is evaluated, approved, retried and displayed like any other.
 //! Compensation steps run only while the run is stopping, one at a time.
 
+use compiler::rules::Rules;
 use contracts::{
     event::Event,
     events::{
@@ -19,7 +20,6 @@ use super::{
     context::{Context, Read, Reason},
     effective::{all_sources, sources},
     held::Waiting,
-    rules::Rules,
     state::{Known, Run, Stage, Stop},
     step::{Rollback, Step, StepState},
     steps::{self, Next},

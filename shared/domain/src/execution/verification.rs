@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use compiler::rules::Rules;
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -22,7 +23,6 @@ use contracts::{
 use serde_json::Value;
 
 use super::{
-    rules::Rules,
     state::{Execution, Judged, Known, Run, Stage},
     step::StepState,
     steps::{self, Leave},

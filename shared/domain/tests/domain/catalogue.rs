@@ -1,6 +1,7 @@
 //! Tests for the catalog, which deciders read in addition to their aggregate, and the aggregates that it is folded
 //! from.
 
+use compiler::skills::EntryPoint;
 use contracts::{
     event::{Event, Service},
     ids::SkillVersion,
@@ -9,7 +10,7 @@ use contracts::{
     subject::AggregateId,
 };
 use domain::{
-    catalogue::{Catalogue, EntryPoint},
+    catalogue::Catalogue,
     policy::{self, Policy},
     skill::{self, Checked, Install, Rejection, Skill},
 };

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use compiler::compile::{COMPILER_VERSION, Compiled, Source, compile};
 use contracts::{
     canonical,
     events::planner::PlanSource,
     ids::{PlanId, StepId, WorkspaceId},
     plan::{Plan, PlanStep, RetryPolicy},
 };
-use domain::compile::{COMPILER_VERSION, Compiled, Source, compile};
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 

@@ -1,11 +1,12 @@
 //! Tests for step conditions: which are valid, and how they affect other steps.
 
-use contracts::{canonical, events::planner::PlanSource, plan::Status};
-use domain::{
+use compiler::{
     compile::{Source, compile, compile_by},
     condition::{LENGTH_MAX, holds},
-    execution::{ending::Outcome, rules::Rules},
+    rules::Rules,
 };
+use contracts::{canonical, events::planner::PlanSource, plan::Status};
+use domain::execution::ending::Outcome;
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 
@@ -364,7 +365,7 @@ fn a_playbook_condition_can_read_parameters_but_cannot_be_a_parameter() {
         let asked = json!({ "playbook": "p", "params": { "text": "true" } });
         let workspace = workspace();
         let source =
-            domain::compile::playbook_of("", asked.as_object(), &workspace, &shop.catalogue);
+            compiler::compile::playbook_of("", asked.as_object(), &workspace, &shop.catalogue);
         compile(source.unwrap().unwrap(), &workspace, &shop.catalogue)
     };
     let plan = compiled(json!("params.most > 5 && !has(params.text)"))

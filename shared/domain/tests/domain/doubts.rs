@@ -1,6 +1,7 @@
 //! Tests for steps with an unknown outcome. They are not repeated without an authorized confirmation, and the
 //! outcome is shown as unknown until it is resolved.
 
+use compiler::rules::Rules;
 use contracts::{
     event::{Event, Service},
     events::executor::{EffectOutcome, Unavailable},
@@ -12,7 +13,6 @@ use domain::{
         StepState,
         ending::{Failure, Outcome},
         intake::{self, Decision, Failed, Report},
-        rules::Rules,
     },
     record,
 };

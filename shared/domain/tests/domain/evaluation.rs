@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use contracts::plan::Condition;
-use domain::{
+use compiler::{
     binding::Given,
     condition::{ENGINE, LENGTH_MAX, holds, parse},
 };
+use contracts::plan::Condition;
 use serde_json::{Map, Value, json};
 
 fn decide(condition: &str, output: &Value) -> Result<bool, String> {
@@ -142,12 +142,12 @@ fn a_condition_fails_instead_of_rounding() {
     ] {
         let error = decide(condition, &output()).unwrap_err();
         assert!(error.contains("would be rounded"), "{condition}: {error}");
-        let condition = json!({ "cel": condition, "engine": domain::condition::ENGINE });
+        let condition = json!({ "cel": condition, "engine": compiler::condition::ENGINE });
         let condition = serde_json::from_value(condition).unwrap();
-        let (before, output) = (domain::execution::rules::Rules::of(2).unwrap(), output());
-        let given = |_: &_| Some(domain::binding::Given::Output(&output));
+        let (before, output) = (compiler::rules::Rules::of(2).unwrap(), output());
+        let given = |_: &_| Some(compiler::binding::Given::Output(&output));
         assert_eq!(
-            domain::condition::holds_by(before, &condition, given),
+            compiler::condition::holds_by(before, &condition, given),
             Ok(rounded)
         );
     }
@@ -329,8 +329,8 @@ fn json_numbers_are_divided_as_doubles_from_engine_2() {
     let output = json!({ "errors": 30, "total": 100 });
     let decided = [1, 2].map(|engine| {
         let condition = json!({ "cel": "steps.a.output.errors / steps.a.output.total < 0.05", "engine": engine });
-        let given = |_: &_| Some(domain::binding::Given::Output(&output));
-        domain::condition::holds(&serde_json::from_value(condition).unwrap(), given)
+        let given = |_: &_| Some(compiler::binding::Given::Output(&output));
+        compiler::condition::holds(&serde_json::from_value(condition).unwrap(), given)
     });
     assert_eq!(decided, [Ok(true), Ok(false)]);
 }

@@ -1,10 +1,10 @@
 //! Tests for drafts that do not compile. All errors are reported at once, each with a code and a path.
 
-use contracts::events::planner::PlanSource;
-use domain::{
+use compiler::{
     compile::{Source, compile},
     draft::STEPS_MAX,
 };
+use contracts::events::planner::PlanSource;
 use serde_json::{Value, json};
 
 use super::kit::{Shop, draft, shop, workspace};
@@ -419,7 +419,7 @@ fn the_number_of_findings_is_limited() {
         &Shop::stocked(),
         &draft(&[act(&json!({ "needs": vec![1; 100_000] }))]),
     );
-    assert_eq!(faults.len(), domain::draft::FINDINGS_MAX + 1);
+    assert_eq!(faults.len(), compiler::draft::FINDINGS_MAX + 1);
     assert_eq!(
         faults
             .iter()

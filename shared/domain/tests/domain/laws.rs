@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compiler::compile::{Source, compile};
 use contracts::{
     canonical,
     event::{Event, EventName},
@@ -16,10 +17,7 @@ use contracts::{
     record::Recorded,
     time::Timestamp,
 };
-use domain::{
-    compile::{Source, compile},
-    execution::{Execution, Step, StepState},
-};
+use domain::execution::{Execution, Step, StepState};
 use proptest::{
     prelude::*,
     test_runner::{Config, RngSeed},

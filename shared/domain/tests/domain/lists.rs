@@ -1,12 +1,14 @@
 //! Tests for `forEach`: the steps that it expands to, and how they affect other steps.
 
+use compiler::{
+    compile::{Source, compile, compile_by},
+    rules::Rules,
+};
 use contracts::{
     canonical,
     events::planner::PlanSource,
     plan::{Plan, Status},
 };
-use domain::compile::{Source, compile, compile_by};
-use domain::execution::rules::Rules;
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Tests for selecting playbooks by name or by phrase, and for their parameters.
 
+use compiler::compile::{Compiled, Source, compile, playbook_of};
 use contracts::{events::planner::PlanSource, ids::WorkspaceId};
-use domain::compile::{Compiled, Source, compile, playbook_of};
 use serde_json::{Value, json};
 
 use super::kit::{Input, Shop, shop, submission, submitted, workspace};

@@ -1,6 +1,6 @@
 //! Tests for schemas that a malicious publisher could write to make validation expensive.
 
-use domain::schema::{PATTERNS_BYTES_MAX, check, findings::nearest};
+use compiler::schema::{PATTERNS_BYTES_MAX, check, findings::nearest};
 use serde_json::{Map, Value, json};
 
 fn refused(schema: &Value) -> String {

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use domain::schema::{PATTERNS_BYTES_MAX, Spelling, check, check_spelt, faults};
+use compiler::schema::{PATTERNS_BYTES_MAX, Spelling, check, check_spelt, faults};
 use serde_json::{Value, json};
 
 fn tools() -> Vec<Value> {

@@ -1,9 +1,9 @@
 //! Tests for compensation after a run fails or is cancelled: its order, its approvals, and how uncompensated steps
 //! are reported.
 
+use compiler::compile::{Source, compile};
 use contracts::{events::planner::PlanSource, operations::execution::WaitingFor, plan::Status};
 use domain::{
-    compile::{Source, compile},
     execution::{ending::Outcome, intake, waits},
     record,
 };

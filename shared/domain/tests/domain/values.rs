@@ -1,11 +1,12 @@
 //! Tests for input values: string templates, literals and defaults.
 
-use contracts::{events::planner::PlanSource, plan::Finding};
-use domain::{
+use compiler::{
     binding::{Given, resolve},
     compile::{Source, compile, compile_by},
-    execution::{StepState, ending::Outcome, rules::Rules},
+    rules::Rules,
 };
+use contracts::{events::planner::PlanSource, plan::Finding};
+use domain::execution::{StepState, ending::Outcome};
 use expect_test::{Expect, expect};
 use proptest::{prop_assert_eq, proptest};
 use serde_json::{Value, json};

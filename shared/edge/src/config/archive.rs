@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use auth::secret::Secret;
 use journal::{archive::LiveWindow, jetstream::ConnectOptions};
 
-use super::{Config, ConfigError, Secret, names, parsed, secret_file};
+use super::{Config, ConfigError, names, parsed, secret_file};
 
 /// The broker user for archiving.
 pub const USER: &str = "archiver";

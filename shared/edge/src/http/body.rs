@@ -10,20 +10,15 @@ use axum::{
         header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE},
     },
 };
+use compiler::input::{object, read, unreadable};
 use contracts::{
-    canonical::reading::{
-        Reader, Unreadable,
-        places::{Fault, Kind},
-    },
-    plan::Finding,
+    canonical::reading::{Reader, Unreadable},
     problem::{Code, Problem},
     size::REQUEST_BYTES_MAX,
 };
 use futures::StreamExt as _;
 use serde_json::{Map, Value};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
-use super::input::{finding, invalid};
 
 /// The maximum size of a body that does not contain a manifest, step inputs or step output.
 pub const BYTES_MAX: usize = 1024 * 1024;
@@ -93,7 +88,7 @@ pub async fn of_stranger(headers: &HeaderMap, body: Body) -> Result<Map<String, 
     sent(&bytes(headers, body, BYTES_OF_STRANGER_MAX).await?)
 }
 
-async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u8>, Problem> {
+pub async fn bytes(headers: &HeaderMap, body: Body, most: usize) -> Result<Vec<u8>, Problem> {
     let announced = announced(headers);
     if announced.is_some_and(|length| length > most) {
         return Err(too_large(most));
@@ -180,50 +175,4 @@ fn media_type(headers: &HeaderMap, kinds: &[&'static str]) -> Result<&'static st
 /// Parses a JSON object sent by a caller, preserving the full precision of its numbers.
 pub fn sent(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
     object(read(Reader::INPUT, bytes)?)
-}
-
-/// Parses a JSON object that is not an operation input, such as a token. Decimals are rounded to doubles.
-pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
-    object(read(Reader::FOREIGN, bytes)?)
-}
-
-pub(super) fn object(value: Value) -> Result<Map<String, Value>, Problem> {
-    match value {
-        Value::Object(members) => Ok(members),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
-            Err(Problem::of(Code::InvalidJson))
-        }
-    }
-}
-
-fn read(reader: Reader, bytes: &[u8]) -> Result<Value, Problem> {
-    reader.value(bytes).map_err(unreadable)
-}
-
-fn unreadable(refused: Unreadable) -> Problem {
-    match refused {
-        Unreadable::NotJson { .. } => Problem::new(Code::InvalidJson, refused.to_string()),
-        Unreadable::TooDeep(_) => Problem::new(Code::TooDeep, refused.to_string()),
-        Unreadable::TooMany(_) => Problem::new(Code::BodyTooLarge, refused.to_string()),
-        Unreadable::Faulty(faults) => faulty(&faults),
-    }
-}
-
-fn faulty(faults: &[Fault]) -> Problem {
-    let findings = faults.iter().map(|fault| {
-        let Finding {
-            path,
-            code,
-            message,
-        } = fault.into();
-        finding(path, &code, message)
-    });
-    let findings = findings.collect();
-    let is_twice = |fault: &Fault| matches!(fault.kind, Kind::Twice { .. });
-    if faults.iter().any(is_twice) {
-        Problem::new(Code::InvalidJson, "the JSON contains a duplicate field")
-            .with_findings(findings)
-    } else {
-        invalid(findings)
-    }
 }

@@ -10,11 +10,13 @@ use std::{
     time::Duration,
 };
 
+use auth::principals::{Principal, Principals, Unauthenticated};
 use axum::{
     body::Body,
     extract::FromRequestParts,
     http::{Extensions, HeaderMap, Method, request::Parts},
 };
+use compiler::input;
 use contracts::{
     canonical::reading::Reader,
     facts::Actor,
@@ -30,10 +32,7 @@ use tokio::{
 };
 
 use super::{Refused, body};
-use crate::{
-    principals::{Principal, Principals, Unauthenticated},
-    session::forgery,
-};
+use crate::session::forgery;
 
 /// Request limits.
 #[derive(Debug, Clone, Copy)]
@@ -319,7 +318,7 @@ impl Admitted {
         body: Body,
     ) -> Result<Map<String, Value>, Refused> {
         let (_, value) = self.json(headers, body, &[body::JSON]).await?;
-        Ok(body::object(value)?)
+        Ok(input::object(value)?)
     }
 
     /// Like [`Self::object`], but for a request that may contain a manifest, step inputs or step output.
@@ -332,7 +331,7 @@ impl Admitted {
         self.reserve(headers)?;
         let (value, slot) = body::large_json(headers, body, reader, &self.door.large).await?;
         self.large = slot;
-        Ok(body::object(value)?)
+        Ok(input::object(value)?)
     }
 
     /// Reads any JSON value with one of the given media types, under the limits of [`Self::object`]. Also returns

@@ -3,26 +3,22 @@
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use axum::{extract::Query, http::Uri};
+use compiler::{
+    input::{DUPLICATE_MEMBER, invalid, pointer},
+    schema::{
+        self,
+        findings::{INVALID_VALUE, faults, finding},
+    },
+};
 use contracts::{
-    plan::Finding,
     problem::{Code, Problem},
     registry::{Operation, OperationName},
 };
-
-pub use domain::schema::findings::{
-    INVALID_VALUE, MISSING_MEMBER, UNKNOWN_MEMBER, WRONG_TYPE, finding,
-};
-use domain::schema::{
-    self,
-    findings::{FINDINGS_MAX, faults},
-};
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
-use serde_path_to_error::{Path, Segment};
+
 /// Validation of skill manifests, which have additional rules.
 pub use skills::review;
-
-pub const DUPLICATE_MEMBER: &str = "DUPLICATE_MEMBER";
 
 /// Parses the input of an operation.
 ///
@@ -51,22 +47,11 @@ pub fn parse<T: DeserializeOwned>(
     })
 }
 
-/// Parses a value that is not an operation input, or reports all of its schema violations.
-pub fn fitting<T: DeserializeOwned>(schema: &Value, input: &Value) -> Result<T, Vec<Finding>> {
-    let findings = faults(schema, input);
-    if !findings.is_empty() {
-        return Err(findings);
-    }
-    serde_path_to_error::deserialize(input).map_err(|error| {
-        let message = error.inner().to_string();
-        vec![finding(pointer(error.path()), INVALID_VALUE, message)]
-    })
-}
-
 /// The schemas of inputs that contain nested objects of a named type.
 static WITH_DOCUMENTS: LazyLock<BTreeMap<&'static str, Value>> = LazyLock::new(|| {
     let holds_document = |schema: &Value| {
         let definitions = schema.get("$defs").and_then(Value::as_object);
+
         let mut definitions = definitions.into_iter().flat_map(Map::values);
         definitions.any(|definition| definition.get("properties").is_some())
     };
@@ -132,36 +117,4 @@ fn typed(schema: Option<&Value>, text: String) -> Value {
     };
     // A value that cannot be converted stays a string and fails validation later.
     read.unwrap_or(Value::String(text))
-}
-
-/// Builds an `INVALID_INPUT` problem from the findings.
-pub fn invalid(mut findings: Vec<Finding>) -> Problem {
-    let detail = match findings.as_slice() {
-        [one] if one.path.is_empty() => one.message.clone(),
-        [one] => format!("`{}`: {}", one.path, one.message),
-        several if several.len() > FINDINGS_MAX => {
-            format!(
-                "more than {FINDINGS_MAX} validation errors; see the findings for the first of them"
-            )
-        }
-        several => format!(
-            "{} validation errors; see the findings for details",
-            several.len()
-        ),
-    };
-    findings.truncate(FINDINGS_MAX);
-    Problem::new(Code::InvalidInput, detail).with_findings(findings)
-}
-
-pub fn one_finding(path: &str, code: &str, message: String) -> Problem {
-    invalid(vec![finding(path.to_owned(), code, message)])
-}
-
-fn pointer(path: &Path) -> String {
-    path.iter()
-        .fold(String::new(), |pointer, segment| match segment {
-            Segment::Seq { index } => schema::join(&pointer, &index.to_string()),
-            Segment::Map { key } | Segment::Enum { variant: key } => schema::join(&pointer, key),
-            Segment::Unknown => pointer,
-        })
 }

@@ -2,6 +2,7 @@
 
 use std::sync::LazyLock;
 
+use apidocs::{asyncapi, capabilities, openapi};
 use axum::{
     Router,
     body::Bytes,
@@ -9,14 +10,14 @@ use axum::{
     response::IntoResponse as _,
     routing::get,
 };
-use contracts::registry::{asyncapi, catalogue, openapi};
 use serde_json::Value;
 
 use super::Refused;
 
 static OPENAPI: LazyLock<Bytes> = LazyLock::new(|| text(&openapi::document()));
 static ASYNCAPI: LazyLock<Bytes> = LazyLock::new(|| text(&asyncapi::document()));
-static CATALOGUE: LazyLock<Bytes> = LazyLock::new(|| text(&catalogue::document()));
+
+static CATALOGUE: LazyLock<Bytes> = LazyLock::new(|| text(&capabilities::document()));
 
 /// Returns the routes `/openapi.json`, `/asyncapi.json` and `/v1/capabilities`, which require no authentication.
 pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {

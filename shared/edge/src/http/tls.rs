@@ -10,6 +10,7 @@ use std::{
     sync::Arc,
 };
 
+use auth::watched::Watched;
 use rustls::{
     RootCertStore, ServerConfig,
     crypto::ring,
@@ -21,8 +22,6 @@ use rustls::{
 };
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
-
-use crate::watched::Watched;
 
 /// The TLS files, all in PEM format.
 #[derive(Debug, Clone)]

@@ -6,6 +6,15 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use auth::{
+    cookie,
+    identity::{
+        Providers,
+        sign_in::{Begun, SignInError, provider_error},
+    },
+    principals::Principals,
+    seal::{Purpose, Seal},
+};
 use axum::{
     extract::{Query, State},
     http::{
@@ -23,18 +32,8 @@ use contracts::{
 use journal::chain;
 use subtle::ConstantTimeEq as _;
 
-use super::{
-    Sessions, cookie,
-    seal::{Purpose, Seal},
-};
-use crate::{
-    http::{Refused, single},
-    identity::{
-        Providers,
-        sign_in::{Begun, SignInError, provider_error},
-    },
-    principals::Principals,
-};
+use super::Sessions;
+use crate::http::{Refused, single};
 
 /// How long a user has to complete sign-in at the provider.
 const ANSWERED_WITHIN: Duration = Duration::from_mins(10);

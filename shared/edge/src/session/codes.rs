@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use auth::secret::Secret;
 use axum::{
     body::Body,
     extract::Request,
@@ -19,10 +20,7 @@ use serde_json::Value;
 use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
-use crate::{
-    config::Secret,
-    http::{Refused, body},
-};
+use crate::http::{Refused, body};
 
 /// How long a sign-in link remains valid after it is printed.
 const GOOD_FOR: Duration = Duration::from_mins(10);

@@ -2,6 +2,7 @@
 //! initiated the request, so a state-changing request must prove that it came from the console. Tokens in a header
 //! need no such proof, because browsers never add them automatically.
 
+use auth::cookie;
 use axum::http::{
     HeaderMap, Method, Uri,
     header::{AUTHORIZATION, HOST, ORIGIN},
@@ -9,7 +10,6 @@ use axum::http::{
 };
 use contracts::problem::{Code, Problem};
 
-use super::cookie;
 use crate::http::single;
 
 /// The header required on state-changing requests. A cross-origin page cannot send it unless this service allows

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use auth::principals::{Credential, Document, Principals, token, token_hash};
 use axum::{
     Router,
     body::Body,
@@ -10,14 +11,11 @@ use axum::{
     routing::get,
 };
 use contracts::{canonical::Digest, event::Service, facts::ActorType, time::Timestamp};
-use edge::{
-    http::{
-        Refused,
-        door::{Caller, Door, Limits},
-        fallback,
-        seen::seen,
-    },
-    principals::{Credential, Document, Principals, token, token_hash},
+use edge::http::{
+    Refused,
+    door::{Caller, Door, Limits},
+    fallback,
+    seen::seen,
 };
 use host::{clock::System, process::Host};
 use journal::{layout::StreamCount, memory::MemoryJournal};

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use apidocs::asyncapi;
 use bytes::Bytes;
 use contracts::{
     canonical::Digest,
     event::{EventName, Service},
     ids::{ExecutionId, Incarnation, WorkspaceId},
     position::Positions,
-    registry::asyncapi,
     subject::AggregateId,
 };
 use futures::StreamExt as _;

@@ -1,7 +1,7 @@
 //! Checks that the context's tokens are valid, that a policy is active, and that the approvers it requires exist.
 
+use auth::principals::Document;
 use client::{api::Api, failure::Failure};
-use edge::principals::Document;
 use journal::permissions::OPERATOR;
 
 use super::{broker::Broker, finding::Finding, setup::Setup};

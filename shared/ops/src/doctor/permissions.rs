@@ -1,8 +1,8 @@
 //! Compares the permissions of broker users with those that this version requires.
 
+use auth::principals::Document;
 use client::failure::Failure;
 use contracts::ids::WorkspaceId;
-use edge::principals::Document;
 use journal::{
     chain,
     jetstream::{Rights, Visit},

@@ -1,7 +1,7 @@
 //! Amounts that an action declares but that cannot be read from its inputs. Policy never treats them as absent.
 
+use compiler::rules::Rules;
 use contracts::facts::{Misfit, StepFacts};
-use domain::execution::rules::Rules;
 use expect_test::expect;
 use policy::{facts::of_step, judge::judge_plan};
 use serde_json::{Value, json};
@@ -14,6 +14,7 @@ use crate::{
 /// A policy that blocks any amount above 100, even with approval.
 const CAP: &str = r#"
 @id("all") permit (principal, action, resource);
+
 @id("cap") @reason("never more than 100 EUR") @risk("blocked") forbid (principal, action, resource)
 when { context has amount && context.amount.minor > 10000 };"#;
 

@@ -1,8 +1,8 @@
+use compiler::rules::Rules;
 use contracts::{
     facts::{PlanFlow, StepFacts, TextSignal},
     plan::Plan,
 };
-use domain::execution::rules::Rules;
 use expect_test::{Expect, expect};
 use policy::facts::{Unresolved, of_plan, of_step};
 use serde_json::{Value, json};

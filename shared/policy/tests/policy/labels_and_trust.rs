@@ -1,5 +1,5 @@
+use compiler::rules::Rules;
 use contracts::{bundle::Trust, plan::Verdict};
-use domain::execution::rules::Rules;
 use expect_test::expect;
 use policy::{
     facts::of_step,

@@ -1,7 +1,7 @@
 //! Steps whose inputs come from outputs: the provisional verdict and the second verdict.
 
+use compiler::rules::Rules;
 use contracts::plan::{Plan, RiskTier, Verdict};
-use domain::execution::rules::Rules;
 use expect_test::{Expect, expect};
 use policy::{
     engine::Engine,
@@ -36,6 +36,7 @@ pub fn check_second(engine: &Engine, plan: &Plan, step: &str, inputs: Value, exp
 
 const LIMITS: &str = r#"
 @id("all") permit (principal, action, resource);
+
 @id("too-much") @reason("too much") @risk("blocked") forbid (principal, action, resource)
 unless { context has amount && context.amount.minor <= 1000 };"#;
 
@@ -103,6 +104,7 @@ fn policy_that_blocks_regardless_of_inputs_blocks_immediately() {
     check_policies(
         r#"
 @id("all") permit (principal, action, resource);
+
 @id("no-money") @reason("no money moves here") forbid (principal, action, resource)
 when { resource.effect == Effect::"money" };"#,
         &[
@@ -128,8 +130,10 @@ fn step_that_no_policy_can_permit_is_blocked_immediately() {
     let step = |uses| [("a", uses, json!({ "x": { "$from": "/steps/b/output" } }))];
     let policies = r#"
 @id("reads") permit (principal, action, resource) when { resource.effect == Effect::"read" };
+
 @id("small") permit (principal, action == Action::"runAssisted", resource in Skill::"refunds")
 when { context has amount && context.amount.minor < 5 };"#;
+
     check_policies(
         policies,
         &step("notes/add"),

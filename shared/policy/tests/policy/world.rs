@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compiler::rules::Rules;
 use contracts::{
     bundle::{Bundle, Trust, TrustedPublisher},
     canonical::Digest,
@@ -20,7 +21,6 @@ use contracts::{
     time::Timestamp,
 };
 use domain::catalogue::Catalogue;
-use domain::execution::rules::Rules;
 use policy::engine::Engine;
 use serde_json::{Value, json};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use compiler::schema::join;
 use contracts::{event::Event, subject::AggregateId};
-use domain::schema::join;
 use serde_json::{Value, json};
 
 use crate::{

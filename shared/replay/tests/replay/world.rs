@@ -6,6 +6,7 @@ use std::{
 };
 
 use ::policy::verifier::{Budgets, Judge, MissingBudgets};
+use compiler::skills::{Builtin, EntryPoint};
 use contracts::{
     bundle::Bundle,
     canonical::Digest,
@@ -22,7 +23,7 @@ use contracts::{
     time::Timestamp,
 };
 use domain::{
-    catalogue::{Builtin, Catalogue, EntryPoint},
+    catalogue::Catalogue,
     execution::{
         Execution, Known, StepState,
         ending::{self, Outcome},

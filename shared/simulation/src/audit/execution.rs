@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compiler::{binding::Given, condition};
 use contracts::{
     canonical::Digest,
     event::Event,
@@ -16,7 +17,6 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use domain::{binding::Given, condition};
 use serde_json::Value;
 
 use super::{

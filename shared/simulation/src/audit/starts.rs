@@ -1,6 +1,7 @@
 //! Checks for the start of an attempt: it must be permitted, evaluated and approved, and must follow the previous
 //! attempt.
 
+use compiler::binding::{self, Given};
 use contracts::{
     canonical::Digest,
     events::executor::StepStarted,
@@ -9,7 +10,6 @@ use contracts::{
     plan::{Mode, RiskTier, Verdict},
     record::Recorded,
 };
-use domain::binding::{self, Given};
 
 use super::{
     books::Books,

@@ -1,11 +1,7 @@
 //! Checks playbook drafts as far as possible before an intent uses them. Errors are only warnings here, because a
 //! plan compiled from an invalid draft is rejected later.
 
-use contracts::{
-    manifest::{Playbook, SkillManifest},
-    plan::Finding,
-};
-use domain::{
+use compiler::{
     binding::{self, Bound, Place, Reference},
     condition,
     draft::{self, DraftStep, Findings},
@@ -14,6 +10,10 @@ use domain::{
         findings::{INVALID_VALUE, finding, nearest},
         join,
     },
+};
+use contracts::{
+    manifest::{Playbook, SkillManifest},
+    plan::Finding,
 };
 use serde_json::{Map, Value};
 

@@ -1,11 +1,11 @@
 //! Checks that a skill is compatible with this control plane.
 
+use compiler::schema::{Spelling, manifest_patterns_bytes_max};
 use contracts::{
     canonical,
     events::RULES,
     manifest::{CONTRACTS_SPEC_VERSION, CONTROL_PLANE_VERSION, SkillManifest, VersionRange},
 };
-use domain::schema::{Spelling, manifest_patterns_bytes_max};
 use semver::Version;
 
 use crate::fault::Fault;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use compiler::schema::{self, Spelling};
 use contracts::manifest::{ActionDefinition, AmountPointer, ArtifactFile, Playbook, SkillManifest};
-use domain::schema::{self, Spelling};
 use serde_json::Value;
 
 use super::{Request, Runtime};

@@ -6,6 +6,7 @@ use std::{
     path::PathBuf,
 };
 
+use compiler::compile::{Source, compile, playbook_of};
 use contracts::{
     bundle::{Trust, TrustedKey, TrustedPublisher},
     canonical::Digest,
@@ -19,10 +20,7 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use domain::{
-    catalogue::Catalogue,
-    compile::{Source, compile, playbook_of},
-};
+use domain::catalogue::Catalogue;
 use serde_json::Value;
 use skills::{
     key::{keygen, public_key_text},

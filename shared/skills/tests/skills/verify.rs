@@ -1,13 +1,16 @@
 //! Checks of a manifest's own content.
 
-use crate::case::{Case, MANIFEST, NOW, SIGNER, at, check, check_manifest, in_order};
+use compiler::skills::EntryPoint;
 use contracts::{manifest::SkillManifest, problem};
-use domain::catalogue::EntryPoint;
 use serde_json::json;
-use skills::fault::Code;
-use skills::key::keygen;
-use skills::signature::{Validity, sign};
-use skills::verify::{Request, Runtime, verify};
+use skills::{
+    fault::Code,
+    key::keygen,
+    signature::{Validity, sign},
+    verify::{Request, Runtime, verify},
+};
+
+use crate::case::{Case, MANIFEST, NOW, SIGNER, at, check, check_manifest, in_order};
 
 #[test]
 fn a_valid_manifest_is_verified() {

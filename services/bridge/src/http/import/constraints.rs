@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use domain::schema::{self, SMALL_PATTERN_BYTES};
+use compiler::schema::{self, SMALL_PATTERN_BYTES};
 use serde_json::{Map, Value, json};
 
 use super::document::Node;

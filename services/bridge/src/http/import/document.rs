@@ -6,8 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use compiler::schema::join;
 use contracts::canonical::reading::text;
-use domain::schema::join;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 

@@ -243,7 +243,7 @@ fn fix_directory(tools: &mut Tools) -> Option<Note> {
 }
 
 fn seconds() -> clap::builder::RangedU64ValueParser {
-    clap::value_parser!(u64).range(1..=domain::draft::TIMEOUT_MS_MAX / 1000)
+    clap::value_parser!(u64).range(1..=compiler::draft::TIMEOUT_MS_MAX / 1000)
 }
 
 fn variable_name(text: &str) -> Result<String, String> {

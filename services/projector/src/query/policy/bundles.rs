@@ -1,11 +1,11 @@
 //! `controlPlane.policy.list` and `.get`: the bundles submitted for activation in a workspace.
 
+use auth::principals::Principal;
 use contracts::{
     operations::policy::{GetInput, GetOutput, ListInput, ListOutput},
     problem::{Code, Problem},
     registry::OperationName,
 };
-use edge::principals::Principal;
 
 use crate::{
     api::{Api, unreadable},

@@ -9,12 +9,12 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
+use auth::principals::Principal;
 use contracts::{
     bundle::{self, BundleFinding},
     canonical::Digest,
     problem::Problem,
 };
-use edge::principals::Principal;
 use policy::{bounds, engine::Engine};
 
 use super::limited;

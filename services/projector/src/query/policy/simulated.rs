@@ -2,6 +2,8 @@
 
 use std::{cmp::Ordering, collections::BTreeMap, sync::Arc, time::Duration};
 
+use auth::principals::Principal;
+use compiler::schema::findings::INVALID_VALUE;
 use contracts::{
     bundle::BundleFinding,
     canonical::Digest,
@@ -16,7 +18,6 @@ use contracts::{
     registry::OperationName,
     time::Timestamp,
 };
-use edge::{http::input::INVALID_VALUE, principals::Principal};
 use journal::stored::Raw;
 use policy::{
     engine::Engine,

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use compiler::{binding::weight, rules::Rules};
 use contracts::{
     events::{
         executor::FailureCode,
@@ -19,15 +20,11 @@ use super::{
     legal::{Fold, last_run},
     steps::{moving_step, outcome_became_known, step_of_last_run},
 };
-use crate::{
-    binding::weight,
-    execution::{
-        effective::all_sources,
-        influence::Influence,
-        rules::Rules,
-        state::{Known, Retried, Run, Stage, Verified},
-        step::{Rollback, Step, StepState},
-    },
+use crate::execution::{
+    effective::all_sources,
+    influence::Influence,
+    state::{Known, Retried, Run, Stage, Verified},
+    step::{Rollback, Step, StepState},
 };
 
 /// Records an operator's resolution of a step. The rollback or the next run continues from the resulting step

@@ -7,6 +7,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use compiler::{binding::weight, rules::Rules};
 use contracts::{
     events::{
         executor::{
@@ -25,17 +26,11 @@ use contracts::{
 };
 
 use super::legal::{Fold, last_run, running};
-use crate::{
-    binding::weight,
-    execution::{
-        influence::Influence,
-        rules::Rules,
-        state::{Known, Run, Stop},
-        step::{
-            Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState, is_unsent,
-        },
-        steps::{leave, missed, ready},
-    },
+use crate::execution::{
+    influence::Influence,
+    state::{Known, Run, Stop},
+    step::{Attempt, Block, CALL_LOST, Doubt, Judgement, MOMENT_MS, Step, StepState, is_unsent},
+    steps::{leave, missed, ready},
 };
 
 fn step<'a>(known: &'a mut Known, run: RunId, id: &StepId) -> Fold<&'a mut Step> {

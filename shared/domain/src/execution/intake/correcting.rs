@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compiler::{
+    binding::{self, Binding, Bound},
+    compile,
+    schema::{findings::INVALID_VALUE, join, misspelt},
+};
 use contracts::{
     event::Event,
     events::{
@@ -22,15 +27,12 @@ use super::{
     votes::{Ballot, votable},
 };
 use crate::{
-    binding::{self, Binding, Bound},
     catalogue::Catalogue,
-    compile,
     execution::{
         effective::all_sources,
         state::{Known, Run, Stage},
         step::StepState,
     },
-    schema::{findings::INVALID_VALUE, join, misspelt},
 };
 
 /// Maximum number of findings reported for one correction. Large inputs may have many more errors.

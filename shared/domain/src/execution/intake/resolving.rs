@@ -1,5 +1,10 @@
 //! Resolving a step: an operator records its outcome, during a rollback or after the run has failed.
 
+use compiler::{
+    binding,
+    rules::Rules,
+    schema::findings::{self, INVALID_VALUE},
+};
 use contracts::{
     event::Event,
     events::{
@@ -19,16 +24,13 @@ use super::{
     rejection::{Decision, Rejection},
 };
 use crate::{
-    binding,
     catalogue::Catalogue,
     execution::{
         effective::EffectiveStep,
-        rules::Rules,
         state::{Known, Run, Stage},
         step::Step,
         steps::asks_people,
     },
-    schema::findings::{self, INVALID_VALUE},
 };
 
 /// An operator's resolution of a step.

@@ -3,6 +3,7 @@
 //! A verdict that depends on the time or on a budget goes stale. It allows a step to start only shortly after it is
 //! given, and only if no approval was pending then. Otherwise policy is evaluated again.
 
+use compiler::rules::Rules;
 use contracts::{
     canonical::Digest,
     events::executor::ProposalReason,
@@ -13,7 +14,6 @@ use contracts::{
 };
 
 use crate::execution::{
-    rules::Rules,
     state::Run,
     step::{Block, Step},
 };

@@ -1,5 +1,6 @@
 //! Decides whether a step is skipped: its condition is false, or a step that it needs was skipped.
 
+use compiler::{binding::Given, condition, rules::Rules};
 use contracts::{
     event::Event,
     events::{
@@ -10,14 +11,9 @@ use contracts::{
     plan::PlanStep,
 };
 
-use crate::{
-    binding::Given,
-    condition,
-    execution::{
-        context::{Context, Reason},
-        rules::Rules,
-        state::{Known, Run},
-    },
+use crate::execution::{
+    context::{Context, Reason},
+    state::{Known, Run},
 };
 
 /// Returns the first step in `needs` that was skipped.

@@ -1,19 +1,16 @@
 //! Warnings shown to approvers before the policy's reasons.
 
+use compiler::{schema::misspelt, skills::InstalledSkill};
 use contracts::{
     facts::{ApprovalRule, Eligible},
     wording::{count, plain},
 };
 use serde_json::Value;
 
-use crate::{
-    catalogue::InstalledSkill,
-    execution::{
-        effective::{EffectiveStep, all_sources},
-        state::Run,
-        step::Step,
-    },
-    schema::misspelt,
+use crate::execution::{
+    effective::{EffectiveStep, all_sources},
+    state::Run,
+    step::Step,
 };
 
 /// Maximum number of misspelled inputs reported.

@@ -1,0 +1,172 @@
+//! Stored and republished events.
+
+use contracts::{
+    canonical::Digest,
+    envelope::CONTENT_TYPE,
+    event::{EventName, Service},
+    ids::EventId,
+    registry::{event_key, event_schema},
+    subject::{AggregateKind, REPUBLISHED_ROOT, ROOT},
+    time::Timestamp,
+};
+use serde_json::{Value, json};
+
+use super::parts::{
+    self, Parts, always, description, exactly, headers, messages_of, of, security, sometimes,
+    tagged, text,
+};
+use crate::components::{camel, reference};
+
+pub(super) const TAG: (&str, &str) = (
+    "event",
+    "Events, as CloudEvents 1.0 in binary mode with MessagePack payloads. If republishing is enabled, each \
+     event is republished after it is stored. Subscribe to `events.<workspace>.>` for all events, or to \
+     `events.<workspace>.*.*.*.*.<event>` for one event type. Events published while a subscriber is \
+     disconnected are not redelivered. To resume from a position, use the HTTP feeds.",
+);
+
+/// The schema name of the headers common to all events.
+const HEADERS: &str = "EventHeaders";
+
+const LOG: &str = "The subjects on which events are stored in streams. Do not subscribe to them: a subscriber would also \
+ receive messages that the log then rejects. A republished event has this subject in its `Nats-Subject` \
+ header.";
+
+pub(super) fn add(parts: &mut Parts) {
+    parts.schemas.define(HEADERS, event_headers());
+    for event in EventName::ALL {
+        one(parts, event);
+    }
+    let address =
+        format!("{ROOT}.{{workspace}}.{{aggregate}}.{{shard}}.{{id}}.{{version}}.{{event}}");
+    let names = EventName::ALL.map(message);
+    parts.channel("log", Some(&address), LOG, names.iter().map(String::as_str));
+}
+
+/// Returns the name of an event's channel, operation and message, such as `event.plan.compiled`.
+fn message(event: EventName) -> String {
+    format!("event.{event}")
+}
+
+fn one(parts: &mut Parts, event: EventName) {
+    let (name, key) = (message(event), event_key(event));
+    let schema = event_schema(event);
+    let what = description(&schema).unwrap_or(&key).to_owned();
+    let payload = parts.schemas.add(&camel(event.as_str()), schema);
+    let own = json!({ "properties": { "ce-type": exactly(&key) } });
+    parts.message(
+        &name,
+        json!({
+            "name": key,
+            "title": key,
+            "description": what,
+            "contentType": CONTENT_TYPE,
+            "headers": { "type": "object", "allOf": [reference(HEADERS), own] },
+            "payload": payload,
+            "x-writers": event.writers().iter().map(ToString::to_string).collect::<Vec<_>>(),
+        }),
+    );
+    let kind = event.aggregate();
+    let id = if kind == AggregateKind::Execution {
+        "executionId"
+    } else {
+        "id"
+    };
+    let kind = kind.as_str();
+    let address =
+        format!("{REPUBLISHED_ROOT}.{{workspace}}.{kind}.{{shard}}.{{{id}}}.{{version}}.{event}");
+    parts.channel(&name, Some(&address), &what, [name.as_str()]);
+    parts.operation(
+        &name,
+        json!({
+            "action": "receive",
+            "channel": parts::reference(&["channels", &name]),
+            "messages": messages_of(&name, &[&name]),
+            "summary": key,
+            "description": what,
+            "security": security("eventsReader"),
+            "tags": tagged(TAG),
+        }),
+    );
+}
+
+fn event_headers() -> Value {
+    let own = [
+        always("ce-specversion", exactly("1.0"), "The CloudEvents version."),
+        always(
+            "ce-id",
+            of::<EventId>(),
+            "The event ID. It is the same for every delivery of the event.",
+        ),
+        always("ce-type", text(), "The event type."),
+        always(
+            "ce-source",
+            json!({ "type": "string", "enum": Service::ALL.map(Service::source) }),
+            "The service that wrote the event.",
+        ),
+        always(
+            "ce-time",
+            of::<Timestamp>(),
+            "The time of the decision that produced the event.",
+        ),
+        always(
+            "ce-datacontenttype",
+            exactly(CONTENT_TYPE),
+            "The payload encoding: MessagePack with field names.",
+        ),
+        sometimes("traceparent", text(), "W3C trace context, as received."),
+        sometimes(
+            "tracestate",
+            text(),
+            "W3C trace state: vendor-specific trace data added by upstream systems.",
+        ),
+        sometimes(
+            "ce-causationid",
+            of::<EventId>(),
+            "The ID of the event or timer that caused this event. Timers are not stored in the log. For the \
+             first event of an execution identified by an idempotency key, this is the ID of the process \
+             that accepted the request.",
+        ),
+        sometimes(
+            "ce-prevhash",
+            of::<Digest>(),
+            "The hash of the previous version, computed over its stored subject, headers and payload. \
+             Omitted for version 1.",
+        ),
+        sometimes(
+            "ce-dataref",
+            json!({ "type": "string", "pattern": "^sha256:[0-9a-f]{64}$" }),
+            "The digest of a payload larger than 256 KiB. The message body is then empty, and query \
+             operations return the payload.",
+        ),
+    ];
+    let republished = [
+        sometimes(
+            "Nats-Stream",
+            text(),
+            "The stream that stores the event. Set on republished events.",
+        ),
+        sometimes(
+            "Nats-Subject",
+            text(),
+            "The subject on which the event is stored. Set on republished events.",
+        ),
+        sometimes(
+            "Nats-Sequence",
+            json!({ "type": "string", "pattern": "^[1-9][0-9]*$" }),
+            "The event's sequence number in the stream. Set on republished events.",
+        ),
+        sometimes(
+            "Nats-Time-Stamp",
+            of::<Timestamp>(),
+            "The time the broker stored the event. Set on republished events.",
+        ),
+    ];
+    let mut schema = headers(own.into_iter().chain(republished));
+    if let Some(members) = schema.as_object_mut() {
+        let what = "Values are percent-encoded, as CloudEvents specifies. Other headers that start with `ce-` are \
+         extensions from a newer writer, and those that start with `Nats-` are set by the broker.";
+        members.insert("description".to_owned(), what.into());
+    }
+    schema
+}

@@ -1,0 +1,86 @@
+//! The variable tokens of subjects. Each has the schema of its values as `x-schema`.
+
+use contracts::{
+    event::EventName,
+    ids::{ExecutionId, WorkspaceId},
+    subject::AggregateKind,
+};
+use serde_json::{Map, Value, json};
+
+use super::parts::of;
+
+/// The pattern of a string encoded as a subject token.
+const ENCODED: &str = "^([A-Za-z0-9_-]|=[0-9A-F]{2})+$";
+
+pub(super) fn all() -> Map<String, Value> {
+    let mut all = Map::new();
+    let mut add = |name: &str, schema: Value, example: &str, what: &str| {
+        let parameter = json!({
+            "description": what,
+            "examples": [example],
+            "x-schema": schema,
+        });
+        all.insert(name.to_owned(), parameter);
+    };
+    let matching = |pattern: &str| json!({ "type": "string", "pattern": pattern });
+    add(
+        "workspace",
+        of::<WorkspaceId>(),
+        "demo",
+        "The workspace ID.",
+    );
+    add(
+        "principal",
+        matching(ENCODED),
+        "maria=40example=2Ecom",
+        "The caller's principal ID. Each byte other than a letter, digit, `_` or `-` is encoded as `=` \
+         followed by two uppercase hexadecimal digits.",
+    );
+    add(
+        "shard",
+        matching("^[0-3][0-9a-f]$"),
+        "2a",
+        "The first six bits of the SHA-256 digest of the unencoded aggregate ID.",
+    );
+    add(
+        "executionId",
+        of::<ExecutionId>(),
+        "0198f3a2-7c1e-7d30-9a53-0c5b6f1d2e84",
+        "The execution ID.",
+    );
+    add(
+        "id",
+        matching(ENCODED),
+        "core=2Eecho",
+        "The aggregate ID, such as a skill key, encoded in the same way as a principal ID. An incident \
+         about an execution uses the execution's ID.",
+    );
+    add(
+        "version",
+        matching("^[1-9][0-9]*$"),
+        "4",
+        "The event's position within its aggregate, starting at 1.",
+    );
+    add(
+        "name",
+        json!({ "type": "string", "maxLength": 128, "pattern": "^[a-z0-9_-]+$" }),
+        "orders",
+        "The name in the skill's entry point, `nats:<name>`.",
+    );
+    let closed = |names: Vec<&str>, what: &str| json!({ "description": what, "enum": names });
+    all.insert(
+        "aggregate".to_owned(),
+        closed(
+            AggregateKind::ALL.map(AggregateKind::as_str).into(),
+            "The kind of aggregate.",
+        ),
+    );
+    all.insert(
+        "event".to_owned(),
+        closed(
+            EventName::ALL.map(EventName::as_str).into(),
+            "The event name, which forms the last tokens of the subject.",
+        ),
+    );
+    all
+}

@@ -1,0 +1,172 @@
+//! Building blocks shared by the document's sections.
+
+use schemars::{JsonSchema, Schema};
+use serde_json::{Map, Value, json};
+
+use crate::components::Components;
+
+pub(super) const JSON: &str = "application/json";
+
+/// The location of a reply subject that only the caller knows. NATS sends it separately from the message headers,
+/// but `AsyncAPI` can describe it only as a header.
+pub(super) const REPLY_TO: &str = "$message.header#/reply";
+
+pub(super) fn tagged((name, _): (&str, &str)) -> Value {
+    json!([{ "name": name }])
+}
+
+/// The parts of the document, keyed by name.
+#[derive(Default)]
+pub(super) struct Parts {
+    pub(super) schemas: Components,
+    pub(super) channels: Map<String, Value>,
+    pub(super) operations: Map<String, Value>,
+    pub(super) messages: Map<String, Value>,
+}
+
+impl Parts {
+    pub(super) fn message(&mut self, name: &str, message: Value) {
+        self.messages.insert(name.to_owned(), message);
+    }
+
+    /// Adds a channel. Tokens in braces in the address are parameters. The address is `None` if only the caller
+    /// knows it.
+    pub(super) fn channel<'a>(
+        &mut self,
+        name: &str,
+        address: Option<&str>,
+        what: &str,
+        messages: impl IntoIterator<Item = &'a str>,
+    ) {
+        let messages = messages.into_iter();
+        let messages: Map<String, Value> = messages
+            .map(|it| (it.to_owned(), reference(&["components", "messages", it])))
+            .collect();
+        let mut channel = json!({
+            "address": address,
+            "description": what,
+            "servers": [reference(&["servers", "broker"])],
+            "messages": messages,
+        });
+        let tokens = address.into_iter().flat_map(|it| it.split('.'));
+        let parameters: Map<String, Value> = tokens
+            .filter_map(|token| token.strip_prefix('{')?.strip_suffix('}'))
+            .map(|it| (it.to_owned(), reference(&["components", "parameters", it])))
+            .collect();
+        if let (false, Some(members)) = (parameters.is_empty(), channel.as_object_mut()) {
+            members.insert("parameters".to_owned(), parameters.into());
+        }
+        self.channels.insert(name.to_owned(), channel);
+    }
+
+    pub(super) fn operation(&mut self, name: &str, operation: Value) {
+        self.operations.insert(name.to_owned(), operation);
+    }
+}
+
+pub(super) fn reference(path: &[&str]) -> Value {
+    json!({ "$ref": format!("#/{}", path.join("/")) })
+}
+
+/// Returns references to the channel messages that an operation uses.
+pub(super) fn messages_of(channel: &str, names: &[&str]) -> Value {
+    let messages = names.iter();
+    messages
+        .map(|name| reference(&["channels", channel, "messages", name]))
+        .collect()
+}
+
+pub(super) fn security(user: &str) -> Value {
+    json!([reference(&["components", "securitySchemes", user])])
+}
+
+/// A header's name, schema and description.
+pub(super) struct Header {
+    pub(super) name: String,
+    pub(super) is_required: bool,
+    pub(super) schema: Value,
+    pub(super) what: &'static str,
+}
+
+/// Creates a required header.
+pub(super) fn always(name: impl Into<String>, schema: Value, what: &'static str) -> Header {
+    Header {
+        is_required: true,
+        ..sometimes(name, schema, what)
+    }
+}
+
+pub(super) fn sometimes(name: impl Into<String>, schema: Value, what: &'static str) -> Header {
+    Header {
+        name: name.into(),
+        is_required: false,
+        schema,
+        what,
+    }
+}
+
+pub(super) fn traceparent() -> Header {
+    sometimes(
+        "traceparent",
+        text(),
+        "W3C trace context. Work caused by this message becomes part of this trace.",
+    )
+}
+
+pub(super) fn tracestate() -> Header {
+    sometimes(
+        "tracestate",
+        text(),
+        "W3C trace state: vendor-specific trace data added by upstream systems.",
+    )
+}
+
+/// Returns the schema of a message's headers.
+pub(super) fn headers(headers: impl IntoIterator<Item = Header>) -> Value {
+    let mut properties = Map::new();
+    let mut required = Vec::new();
+    for header in headers {
+        if header.is_required {
+            required.push(header.name.clone());
+        }
+        let mut schema = header.schema;
+        if let Some(members) = schema.as_object_mut() {
+            members.insert("description".to_owned(), header.what.into());
+        }
+        properties.insert(header.name, schema);
+    }
+    json!({ "type": "object", "properties": properties, "required": required })
+}
+
+pub(super) fn text() -> Value {
+    json!({ "type": "string" })
+}
+
+pub(super) fn exactly(text: &str) -> Value {
+    json!({ "type": "string", "const": text })
+}
+
+/// Returns the inline schema of an identifier or other string type.
+pub(super) fn of<T: JsonSchema>() -> Value {
+    Components::default().inline(schemars::schema_for!(T))
+}
+
+pub(super) fn description(schema: &Schema) -> Option<&str> {
+    schema.get("description").and_then(Value::as_str)
+}
+
+/// Wraps each reference that has sibling fields in `allOf`, because `AsyncAPI` would otherwise ignore those fields.
+pub(super) fn free_references(value: &mut Value) {
+    match value {
+        Value::Object(members) => {
+            if members.len() > 1
+                && let Some(reference) = members.remove("$ref")
+            {
+                members.insert("allOf".to_owned(), json!([{ "$ref": reference }]));
+            }
+            members.values_mut().for_each(free_references);
+        }
+        Value::Array(items) => items.iter_mut().for_each(free_references),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}

@@ -1,0 +1,106 @@
+//! The named schemas of an API description.
+
+use std::collections::BTreeMap;
+
+use contracts::registry::OperationName;
+use schemars::Schema;
+use serde_json::{Value, json};
+
+const DEFINITIONS: &str = "#/$defs/";
+const COMPONENTS: &str = "#/components/schemas/";
+
+/// Schemas keyed by name. A definition shared by several schemas becomes one component.
+#[derive(Default)]
+pub(super) struct Components(BTreeMap<String, Value>);
+
+impl Components {
+    /// Adds a schema and returns a reference to it. Its definitions become components too.
+    pub fn add(&mut self, name: &str, schema: Schema) -> Value {
+        let schema = self.inline(schema);
+        self.0.insert(name.to_owned(), schema);
+        reference(name)
+    }
+
+    /// Returns the schema inline and adds its definitions as components.
+    pub fn inline(&mut self, schema: Schema) -> Value {
+        let mut schema = schema.to_value();
+        if let Value::Object(members) = &mut schema {
+            for beside in ["$id", "$schema", "title"] {
+                members.remove(beside);
+            }
+            if let Some(Value::Object(definitions)) = members.remove("$defs") {
+                for (name, mut definition) in definitions {
+                    point_to_components(&mut definition);
+                    self.0.insert(name, definition);
+                }
+            }
+        }
+        point_to_components(&mut schema);
+        schema
+    }
+
+    pub fn define(&mut self, name: &str, schema: Value) {
+        self.0.insert(name.to_owned(), schema);
+    }
+
+    pub fn into_schemas(self) -> BTreeMap<String, Value> {
+        self.0
+    }
+
+    /// Returns a reference to an operation's input schema without the fields that are path parameters.
+    pub fn without(&mut self, operation: OperationName, in_path: &[&str]) -> Value {
+        let name = component(operation, "Input");
+        if in_path.is_empty() {
+            return reference(&name);
+        }
+        let mut schema = self.0.get(&name).cloned().unwrap_or_default();
+        if let Some(Value::Object(properties)) = schema.get_mut("properties") {
+            properties.retain(|member, _| !in_path.contains(&member.as_str()));
+        }
+        if let Some(Value::Array(required)) = schema.get_mut("required") {
+            required.retain(|it| it.as_str().is_none_or(|it| !in_path.contains(&it)));
+        }
+        let name = component(operation, "Body");
+        self.0.insert(name.clone(), schema);
+        reference(&name)
+    }
+}
+
+pub(super) fn reference(name: &str) -> Value {
+    json!({ "$ref": format!("{COMPONENTS}{name}") })
+}
+
+pub(super) fn point_to_components(value: &mut Value) {
+    match value {
+        Value::Object(members) => {
+            for (name, member) in members {
+                let definition = member
+                    .as_str()
+                    .filter(|_| name == "$ref")
+                    .and_then(|text| text.strip_prefix(DEFINITIONS));
+                match definition {
+                    Some(definition) => *member = format!("{COMPONENTS}{definition}").into(),
+                    None => point_to_components(member),
+                }
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(point_to_components),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// Returns the name of an operation's component, such as `IntentSubmitInput`.
+pub(super) fn component(operation: OperationName, side: &str) -> String {
+    camel(operation.short()) + side
+}
+
+/// Turns `intent.submit` into `IntentSubmit`.
+pub(super) fn camel(dotted: &str) -> String {
+    let mut name = String::new();
+    for part in dotted.split('.') {
+        let mut letters = part.chars();
+        name.extend(letters.next().map(|first| first.to_ascii_uppercase()));
+        name.extend(letters);
+    }
+    name
+}

@@ -1,0 +1,248 @@
+//! The HTTP interface as an `OpenAPI` 3.1 document.
+//!
+//! It is generated entirely from the registry, so that the published description matches the service.
+//!
+//! * [`cloud_events`]: intents submitted as events
+//! * [`feeds`]: live feeds
+//! * [`published`]: endpoints other than operations and feeds
+//! * [`session`]: browser sign-in and sign-out
+//! * [`parts`]: building blocks shared by these sections
+
+mod cloud_events;
+mod feeds;
+mod parts;
+mod published;
+mod session;
+
+use std::collections::BTreeSet;
+
+use contracts::{
+    problem::Problem,
+    registry::{Kind, OperationName, RESOURCES, Resource, VERSION, examples},
+};
+use serde_json::{Map, Value, json};
+
+use self::parts::{JSON, not_null, refusals, traceparent, tracestate};
+use crate::components::{Components, component, point_to_components, reference};
+
+/// Returns the complete document.
+pub fn document() -> Value {
+    let mut components = Components::default();
+    components.add("Problem", schemars::schema_for!(Problem));
+    let mut paths = Map::new();
+    for name in OperationName::ALL {
+        let input = components.add(&component(name, "Input"), name.entry().input());
+        let output = components.add(&component(name, "Output"), name.entry().output());
+        let mut methods = Map::from_iter([("post".to_owned(), post(name, &input, &output))]);
+        if name.entry().kind == Kind::Query {
+            methods.insert("get".to_owned(), get(name, &output, &[], ".query"));
+        }
+        paths.insert(format!("/v1/{}", name.short()), Value::Object(methods));
+    }
+    for resource in &RESOURCES {
+        let operation = resource.operation;
+        let output = reference(&component(operation, "Output"));
+        let (method, described) = match operation.entry().kind {
+            Kind::Query => (
+                "get",
+                get(operation, &output, resource.in_path(), ".resource"),
+            ),
+            Kind::Command => {
+                let input = components.without(operation, resource.in_path());
+                ("post", command(resource, &input, &output))
+            }
+        };
+        paths.insert(resource.path.to_owned(), json!({ method: described }));
+    }
+    cloud_events::add(&mut paths, &mut components);
+    feeds::add(&mut paths, &mut components);
+    published::add(&mut paths);
+    session::add(&mut paths);
+    json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "Control Plane",
+            "version": VERSION,
+            "description": "The HTTP API for governed execution of intents from agents and users. Commands and queries use \
+             `POST /v1/<operation>`. Live feeds use server-sent events. Errors are returned as RFC 9457 \
+             problem details with a stable `code`.",
+            "license": { "name": "Apache-2.0", "identifier": "Apache-2.0" },
+        },
+        "servers": [{
+            "url": "/",
+            "description": "The server that provided this document. It handles both commands and queries.",
+        }],
+        "security": [{ "bearer": [] }],
+        "tags": tags(),
+        "paths": paths,
+        "components": {
+            "securitySchemes": {
+                "bearer": {
+                    "type": "http",
+                    "scheme": "bearer",
+                    "description": "A principal's token, valid for one workspace.",
+                },
+            },
+            "schemas": components.into_schemas(),
+        },
+    })
+}
+
+fn post(name: OperationName, input: &Value, output: &Value) -> Value {
+    let example = examples::input(name);
+    described(name, "", &headers(name), output, Some((input, example)))
+}
+
+/// Describes a command at a resource path. Input fields that appear in the path become path parameters.
+fn command(resource: &Resource, input: &Value, output: &Value) -> Value {
+    let schema = resource.operation.entry().input().to_value();
+    let properties = schema.get("properties").and_then(Value::as_object);
+    let mut parameters = headers(resource.operation);
+    let mut example = examples::input(resource.operation);
+    for (member, schema) in properties.into_iter().flatten() {
+        if resource.in_path().contains(&member.as_str()) {
+            parameters.push(json!({
+                "name": member, "in": "path", "required": true, "schema": schema,
+                "example": example.remove(member),
+            }));
+        }
+    }
+    described(
+        resource.operation,
+        ".resource",
+        &parameters,
+        output,
+        Some((input, example)),
+    )
+}
+
+fn headers(name: OperationName) -> Vec<Value> {
+    let mut parameters = vec![traceparent(), tracestate()];
+    if name.takes_key() {
+        parameters.push(json!({
+            "name": "Idempotency-Key",
+            "in": "header",
+            "description": "Requests that are repeated with the same key are applied only once.",
+            "schema": { "type": "string", "minLength": 1, "maxLength": 255, "pattern": "^[ -~]+$" },
+        }));
+    }
+    parameters
+}
+
+/// Describes a query sent with `GET`. Input fields become query parameters.
+fn get(name: OperationName, output: &Value, in_path: &[&str], suffix: &str) -> Value {
+    let schema = name.entry().input().to_value();
+    let required = schema.get("required").and_then(Value::as_array);
+    let is_required =
+        |member: &str| required.is_some_and(|all| all.iter().any(|it| it.as_str() == Some(member)));
+    let properties = schema.get("properties").and_then(Value::as_object);
+    let example = examples::input(name);
+    let mut parameters = vec![traceparent(), tracestate(), if_none_match()];
+    for (member, schema) in properties.into_iter().flatten() {
+        let mut schema = schema.clone();
+        point_to_components(&mut schema);
+        not_null(&mut schema);
+        let in_path = in_path.contains(&member.as_str());
+        let mut parameter = json!({
+            "name": member,
+            "in": if in_path { "path" } else { "query" },
+            "required": in_path || is_required(member),
+            "schema": schema,
+        });
+        // Omit examples for objects, to discourage putting documents in a query string.
+        let shown = example.get(member).filter(|value| !value.is_object());
+        if let (Some(shown), Some(parameter)) = (shown, parameter.as_object_mut()) {
+            parameter.insert("example".to_owned(), shown.clone());
+        }
+        parameters.push(parameter);
+    }
+    let mut described = described(name, suffix, &parameters, output, None);
+    if let Some(responses) = described
+        .pointer_mut("/responses")
+        .and_then(Value::as_object_mut)
+    {
+        let unchanged = "The caller's cached response is still current. No body is returned.";
+        responses.insert(
+            "304".to_owned(),
+            json!({ "description": unchanged, "headers": etag() }),
+        );
+    }
+    described
+}
+
+fn if_none_match() -> Value {
+    json!({
+        "name": "If-None-Match",
+        "in": "header",
+        "description": "The `ETag` of a cached response. If the response has not changed, the server returns 304.",
+        "schema": { "type": "string" },
+    })
+}
+
+fn etag() -> Value {
+    json!({
+        "ETag": {
+            "description": "The entity tag of the response. It does not depend on `position`.",
+            "schema": { "type": "string" },
+        },
+    })
+}
+
+fn described(
+    name: OperationName,
+    suffix: &str,
+    parameters: &[Value],
+    output: &Value,
+    input: Option<(&Value, Map<String, Value>)>,
+) -> Value {
+    let entry = name.entry();
+    let schema = entry.input().to_value();
+    let text = schema.get("description").and_then(Value::as_str);
+    let body = input.map(|(input, example)| {
+        json!({
+            "required": true,
+            "content": { JSON: { "schema": input, "example": example } },
+        })
+    });
+    let mut described = json!({
+        "operationId": format!("{}{suffix}", name.short()),
+        "tags": [tag(name)],
+        "summary": entry.key,
+        "description": text.unwrap_or(entry.key),
+        "parameters": parameters,
+        "responses": responses(name, output),
+        "x-grant": entry.grant.as_str(),
+        "x-emits": entry.emits.iter().map(ToString::to_string).collect::<Vec<_>>(),
+    });
+    if let (Some(members), Some(body)) = (described.as_object_mut(), body) {
+        members.insert("requestBody".to_owned(), body);
+    }
+    described
+}
+
+fn responses(name: OperationName, output: &Value) -> Value {
+    let done = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
+    let mut answer = done("The request succeeded.");
+    if let (Kind::Query, Some(members)) = (name.entry().kind, answer.as_object_mut()) {
+        members.insert("headers".to_owned(), etag());
+    }
+    let mut responses = Map::from_iter([("200".to_owned(), answer)]);
+    if name == OperationName::IntentSubmit {
+        responses.insert("200".to_owned(), done("The intent was already submitted."));
+        responses.insert("201".to_owned(), done("An execution was created."));
+    }
+    responses.extend(refusals(name.entry().all_errors()));
+    Value::Object(responses)
+}
+
+fn tag(name: OperationName) -> &'static str {
+    name.short().split('.').next().unwrap_or_default()
+}
+
+fn tags() -> Vec<Value> {
+    let operations = OperationName::ALL.into_iter().map(tag);
+    let tags: BTreeSet<&str> = operations.chain([feeds::TAG, published::TAG]).collect();
+    tags.into_iter()
+        .map(|name| json!({ "name": name }))
+        .collect()
+}

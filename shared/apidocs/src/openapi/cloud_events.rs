@@ -1,0 +1,106 @@
+//! `POST /v1/events`, in the three modes of `CloudEvents` over HTTP.
+
+use contracts::registry::{
+    cloud_events::{BATCH, BATCH_MAX, OPERATION, PATH, STRUCTURED, errors},
+    examples,
+};
+use serde_json::{Map, Value, json};
+
+use super::parts::{JSON, refusals, traceparent, tracestate};
+use crate::{
+    cloud_events::{attributes, structured},
+    components::{Components, component, reference},
+};
+
+pub(super) const TAG: &str = "intent";
+
+const WHAT: &str = "Submits an intent as a `CloudEvent`. The event type is `controlPlane.intent.submit`, and the data is that \
+ operation's input. Send it in structured mode, in binary mode with the attributes in headers, or as part of \
+ a batch. `source` and `id` form the idempotency key, so resending an event returns the same execution. If \
+ some events in a batch are rejected, the others are still accepted, and the findings identify the rejected \
+ ones.";
+
+/// Adds a `POST` method alongside the path's other methods.
+pub(super) fn add(paths: &mut Map<String, Value>, components: &mut Components) {
+    components.define("CloudEvent", structured());
+    components.define("CloudEventBatchOutput", batch_output());
+    let methods = paths.entry(PATH).or_insert_with(|| json!({}));
+    if let Some(methods) = methods.as_object_mut() {
+        methods.insert("post".to_owned(), post());
+    }
+}
+
+fn post() -> Value {
+    let output = reference(&component(OPERATION, "Output"));
+    let one = |description: &str| json!({ "description": description, "content": { JSON: { "schema": output } } });
+    let again = json!({
+        "description": "The event was already accepted, or the request was a batch.",
+        "content": { JSON: { "schema": { "anyOf": [output, reference("CloudEventBatchOutput")] } } },
+    });
+    let mut responses = Map::from_iter([
+        ("200".to_owned(), again),
+        ("201".to_owned(), one("An execution was created.")),
+    ]);
+    responses.extend(refusals(errors()));
+    let mut parameters = vec![traceparent(), tracestate()];
+    let data = examples::input(OPERATION);
+    let event = event("order-4711", &data);
+    parameters.extend(attributes().map(|(name, schema, what)| {
+        let mut parameter = json!({
+            "name": format!("ce-{name}"),
+            "in": "header",
+            "description": format!("Used in binary mode, percent-encoded: {what}"),
+            "schema": schema,
+        });
+        if let (Some(shown), Some(members)) = (event.get(name), parameter.as_object_mut()) {
+            members.insert("example".to_owned(), shown.clone());
+        }
+        parameter
+    }));
+    let batch = json!({
+        "type": "array", "maxItems": BATCH_MAX, "items": reference("CloudEvent"),
+    });
+    json!({
+        "operationId": "events.post",
+        "tags": [TAG],
+        "summary": "events.post",
+        "description": WHAT,
+        "parameters": parameters,
+        "requestBody": {
+            "required": true,
+            "content": {
+                STRUCTURED: { "schema": reference("CloudEvent"), "example": event },
+                BATCH: { "schema": batch, "example": [event, self::event("order-4712", &data)] },
+                JSON: { "schema": reference(&component(OPERATION, "Input")), "example": data },
+            },
+        },
+        "responses": responses,
+        "x-grant": OPERATION.entry().grant.as_str(),
+        "x-emits": OPERATION.entry().emits.iter().map(ToString::to_string).collect::<Vec<_>>(),
+    })
+}
+
+fn event(id: &str, data: &Map<String, Value>) -> Value {
+    json!({
+        "specversion": "1.0",
+        "type": OPERATION.entry().key,
+        "source": "/shop/orders",
+        "id": id,
+        "data": data,
+    })
+}
+
+fn batch_output() -> Value {
+    let output = reference(&component(OPERATION, "Output"));
+    let own = json!({
+        "type": "object",
+        "properties": { "source": { "type": "string" }, "id": { "type": "string" } },
+        "required": ["source", "id"],
+    });
+    json!({
+        "description": "The result for each event, in batch order.",
+        "type": "object",
+        "properties": { "items": { "type": "array", "items": { "allOf": [own, output] } } },
+        "required": ["items"],
+    })
+}

@@ -1,0 +1,70 @@
+//! Building blocks shared by the document's sections.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use contracts::problem::{Code, MEDIA_TYPE};
+use serde_json::{Map, Value, json};
+
+use crate::components::reference;
+
+pub(super) const JSON: &str = "application/json";
+
+/// Adds a `GET` method alongside the path's other methods.
+pub(super) fn add_get(paths: &mut Map<String, Value>, path: &str, described: Value) {
+    let methods = paths
+        .entry(path)
+        .or_insert_with(|| Value::Object(Map::new()));
+    if let Value::Object(methods) = methods {
+        methods.insert("get".to_owned(), described);
+    }
+}
+
+/// Removes `null` from a schema. A parameter can be omitted, but a query string cannot express `null`.
+pub(super) fn not_null(schema: &mut Value) {
+    if let Some(Value::Array(types)) = schema.get_mut("type") {
+        types.retain(|it| it.as_str() != Some("null"));
+    }
+    if let Some(Value::Array(any)) = schema.get_mut("anyOf") {
+        any.retain(|it| it.get("type").and_then(Value::as_str) != Some("null"));
+    }
+}
+
+/// Describes the error responses, with one response for each HTTP status among these codes.
+pub(super) fn refusals(codes: impl Iterator<Item = Code>) -> Map<String, Value> {
+    let mut by_status: BTreeMap<u16, BTreeSet<Code>> = BTreeMap::new();
+    for code in codes {
+        by_status.entry(code.http()).or_default().insert(code);
+    }
+    let response = |codes: BTreeSet<Code>| {
+        let lines: Vec<String> = codes
+            .iter()
+            .map(|code| format!("`{code}`: {}; {}.", code.title(), code.advice()))
+            .collect();
+        json!({
+            "description": lines.join("\n\n"),
+            "content": { MEDIA_TYPE: { "schema": reference("Problem") } },
+        })
+    };
+    by_status
+        .into_iter()
+        .map(|(status, codes)| (status.to_string(), response(codes)))
+        .collect()
+}
+
+pub(super) fn traceparent() -> Value {
+    json!({
+        "name": "traceparent",
+        "in": "header",
+        "description": "W3C trace context. Events caused by this request become part of this trace.",
+        "schema": { "type": "string" },
+    })
+}
+
+pub(super) fn tracestate() -> Value {
+    json!({
+        "name": "tracestate",
+        "in": "header",
+        "description": "W3C trace state: vendor-specific trace data added by upstream systems.",
+        "schema": { "type": "string" },
+    })
+}

@@ -1,0 +1,89 @@
+//! The endpoint for browser sign-in and sign-out. The redirects to and from an identity provider are not
+//! documented, because browsers follow them automatically and other clients do not need them.
+
+use contracts::{problem::Code, registry::routing::SESSION};
+use serde_json::{Map, Value, json};
+
+use super::{
+    parts::{JSON, refusals},
+    published::TAG,
+};
+
+pub(super) fn add(paths: &mut Map<String, Value>) {
+    let ways = json!({
+        "type": "object",
+        "properties": {
+            "methods": { "type": "array", "items": { "type": "string" } },
+            "providers": { "type": "array", "items": { "type": "string" } },
+            "failure": { "type": "string", "description": "The reason this browser's last sign-in with an identity provider failed." },
+        },
+        "required": ["methods"],
+    });
+    let token = json!({
+        "type": "object",
+        "properties": { "token": { "type": "string" } },
+        "required": ["token"],
+        "additionalProperties": false,
+    });
+    let mut sign_in = described(
+        "service.session.begin",
+        "Signs a browser in by setting a session cookie, which is equivalent to the token until the token \
+         expires. State-changing requests that use the cookie must also send `X-Control-Plane-Console: 1` \
+         and come from the same origin.",
+        json!({ "204": { "description": "Signed in.", "headers": cookie() } }),
+        &[
+            Code::InvalidInput,
+            Code::InvalidJson,
+            Code::Unauthenticated,
+            Code::ForgedRequest,
+            Code::BodyTooLarge,
+            Code::UnsupportedMediaType,
+            Code::RateLimited,
+            Code::TokenUnverifiable,
+        ],
+    );
+    if let Some(members) = sign_in.as_object_mut() {
+        let body = json!({ "required": true, "content": { JSON: { "schema": token } } });
+        members.insert("requestBody".to_owned(), body);
+    }
+    paths.insert(
+        SESSION.to_owned(),
+        json!({
+            "get": described(
+                "service.session.ways",
+                "Lists the sign-in methods that the console offers.",
+                json!({ "200": {
+                    "description": "The method names (`token` and `oidc`) and the identity providers for `oidc`.",
+                    "content": { JSON: { "schema": ways } },
+                } }),
+                &[],
+            ),
+            "post": sign_in,
+            "delete": described(
+                "service.session.end",
+                "Signs a browser out by clearing the session cookie. The token remains valid.",
+                json!({ "204": { "description": "Signed out.", "headers": cookie() } }),
+                &[Code::ForgedRequest],
+            ),
+        }),
+    );
+}
+
+fn cookie() -> Value {
+    json!({ "Set-Cookie": { "description": "The session cookie.", "schema": { "type": "string" } } })
+}
+
+fn described(key: &str, what: &str, answers: Value, errors: &[Code]) -> Value {
+    let mut responses = refusals(errors.iter().copied());
+    if let Value::Object(answers) = answers {
+        responses.extend(answers);
+    }
+    json!({
+        "operationId": key,
+        "tags": [TAG],
+        "summary": key,
+        "description": what,
+        "security": [],
+        "responses": responses,
+    })
+}

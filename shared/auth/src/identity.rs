@@ -1,0 +1,345 @@
+//! Authenticates callers with tokens signed by an identity provider (JWTs, as in OIDC and OAuth 2.0). A
+//! configuration file lists the providers and their rules.
+//!
+//! Until its signature is verified, a token is used only to select the provider whose keys should verify it. Tokens
+//! from unlisted providers are rejected, and unmapped claims grant nothing.
+//!
+//! Shared secrets (HMAC), unsigned tokens, encrypted tokens and token introspection are deliberately unsupported. A
+//! token is valid until it expires, unless the file revokes it.
+//!
+//! * [`document`]: the file format
+//! * [`token`]: token parsing; [`invalid`]: reasons for rejecting a token
+//! * [`key_set`], [`remote`]: sources of the providers' public keys
+//! * [`keys`], [`signature`]: signature verification with the `jsonwebtoken` crate
+//! * [`claims`]: the mapping from a valid token to a principal
+//! * [`sign_in`]: user sign-in through a provider; [`kept`]: the claims stored in a session
+//! * [`fetch`]: HTTP requests to a provider
+
+mod claims;
+pub mod document;
+mod fetch;
+pub mod invalid;
+pub mod kept;
+mod key_set;
+pub mod keys;
+mod remote;
+pub mod sign_in;
+mod signature;
+pub mod token;
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
+
+use compiler::schema::findings::{INVALID_VALUE, finding};
+use contracts::{canonical::reading::file, plan::Finding, time::Timestamp};
+use journal::chain;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use self::{
+    document::{Document, Provider},
+    key_set::KeySet,
+    sign_in::Client,
+    token::Token,
+};
+pub use self::{
+    invalid::{Invalid, TOKEN_BYTES_MAX},
+    token::is_alike,
+};
+use crate::{
+    principals::{Principal, given},
+    watched::Watched,
+};
+
+/// The maximum number of rejected tokens logged per second, so that invalid tokens cannot flood the log.
+const TOLD_A_SECOND_MAX: u32 = 20;
+
+#[derive(Debug, thiserror::Error)]
+pub enum ProvidersError {
+    #[error("cannot read the identity providers file `{path}`")]
+    Unreadable {
+        path: String,
+        #[source]
+        source: io::Error,
+    },
+    #[error("invalid identity providers file `{path}`: {}", listed(faults))]
+    Faulty { path: String, faults: Vec<Finding> },
+}
+
+fn listed(faults: &[Finding]) -> String {
+    let faults = faults.iter().map(|fault| match fault.path.as_str() {
+        "" => fault.message.clone(),
+        path => format!("`{path}`: {}", fault.message),
+    });
+    faults.collect::<Vec<_>>().join("; ")
+}
+
+/// The configured identity providers. The file is reloaded when it changes.
+pub struct Providers {
+    path: PathBuf,
+    watched: Watched<Vec<Trusted>>,
+    /// Providers whose key sets were opened before the file was rejected for errors in other providers. They are
+    /// cached so that each reload attempt does not open the key sets again.
+    waiting: Mutex<Vec<Trusted>>,
+    told: Mutex<LogQuota>,
+}
+
+#[derive(Clone)]
+struct Trusted {
+    provider: Provider,
+    keys: Arc<KeySet>,
+    /// The OIDC client, if the provider supports sign-in.
+    client: Option<Arc<Client>>,
+}
+
+struct LogQuota {
+    since: Instant,
+    lines: u32,
+}
+
+impl Providers {
+    /// Loads the file, which must exist.
+    pub fn load(path: &Path) -> Result<Self, ProvidersError> {
+        let paths = vec![path.to_owned()];
+        let mut waiting = Vec::new();
+        let read = || read(path, &[], &mut waiting);
+        Ok(Self {
+            path: path.to_owned(),
+            watched: Watched::load("the identity providers", paths, read)?,
+            waiting: Mutex::default(),
+            told: Mutex::new(LogQuota {
+                since: Instant::now(),
+                lines: 0,
+            }),
+        })
+    }
+
+    /// Returns the token's principal if the token is valid at `now`.
+    pub async fn authenticate(&self, text: &str, now: Timestamp) -> Result<Principal, Invalid> {
+        match Token::parse(text) {
+            Ok(token) => {
+                let checked = self.check(&token, now).await;
+                checked.inspect_err(|reason| self.tell(*reason, Some(&token)))
+            }
+            Err(reason) => {
+                self.tell(reason, None);
+                Err(reason)
+            }
+        }
+    }
+
+    async fn check(&self, token: &Token<'_>, now: Timestamp) -> Result<Principal, Invalid> {
+        let all = self.current();
+        let trusted = genuine(&all, token).await?;
+        claims::principal(&trusted.provider, &token.claims, now)
+    }
+
+    fn current(&self) -> Arc<Vec<Trusted>> {
+        self.watched.current(|before| {
+            let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+            read(&self.path, before, &mut waiting)
+        })
+    }
+
+    /// Logs why a token was rejected, for operators. Values from the token are escaped.
+    pub(crate) fn tell(&self, reason: Invalid, token: Option<&Token<'_>>) {
+        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        if told.since.elapsed() >= Duration::from_secs(1) {
+            if let Some(more @ 1..) = told.lines.checked_sub(TOLD_A_SECOND_MAX) {
+                tracing::info!(
+                    more,
+                    "more tokens were rejected but not logged individually"
+                );
+            }
+            *told = LogQuota {
+                since: Instant::now(),
+                lines: 0,
+            };
+        }
+        told.lines = told.lines.saturating_add(1);
+        if told.lines > TOLD_A_SECOND_MAX {
+            return;
+        }
+        let issuer = token.and_then(|token| token.claims.get("iss")?.as_str());
+        let kid = token.and_then(|token| token.header.key.as_deref());
+        let (setting, found) = token.and_then(|token| unfit(reason, token)).unzip();
+        tracing::info!(
+            issuer = issuer.map(shown),
+            kid = kid.map(shown),
+            setting,
+            found = found.map(|found| shown(&found)),
+            "token rejected: {reason}"
+        );
+    }
+}
+
+/// Finds the provider that issued the token and verifies the signature.
+async fn genuine<'a>(all: &'a [Trusted], token: &Token<'_>) -> Result<&'a Trusted, Invalid> {
+    let issuer = token.claims.get("iss").and_then(Value::as_str);
+    let trusted = all
+        .iter()
+        .find(|trusted| Some(trusted.provider.issuer.as_str()) == issuer)
+        .ok_or(Invalid::Issuer)?;
+    let provider = &trusted.provider;
+    let header = &token.header;
+    if !provider.algorithms.contains(&header.algorithm) {
+        return Err(Invalid::Algorithm);
+    }
+    if header
+        .kind
+        .as_ref()
+        .is_some_and(|kind| !is_among(&provider.types, kind))
+    {
+        return Err(Invalid::Type);
+    }
+    trusted.keys.verify(token).await?;
+    Ok(trusted)
+}
+
+/// Returns the setting that the token does not match and the token's actual value, so that an operator can correct
+/// a misconfiguration from the log.
+fn unfit(reason: Invalid, token: &Token<'_>) -> Option<(&'static str, String)> {
+    let claim = |name: &str| match token.claims.get(name)? {
+        Value::String(text) => Some(text.clone()),
+        other @ (Value::Null
+        | Value::Bool(_)
+        | Value::Number(_)
+        | Value::Array(_)
+        | Value::Object(_)) => Some(other.to_string()),
+    };
+    let found = match reason {
+        Invalid::Issuer => ("issuer", claim("iss")?),
+        Invalid::Audience => ("audiences", claim("aud")?),
+        Invalid::Type => ("types", token.header.kind.clone()?),
+        Invalid::Algorithm => (
+            "algorithms",
+            format!(
+                "{:?}",
+                jsonwebtoken::Algorithm::from(token.header.algorithm)
+            ),
+        ),
+        Invalid::LivesTooLong => {
+            let seconds = |name: &str| token.claims.get(name)?.as_u64();
+            let lifetime = seconds("exp")?.checked_sub(seconds("iat")?)?;
+            ("maxLifetimeSeconds", lifetime.to_string())
+        }
+        Invalid::TooLong
+        | Invalid::Form
+        | Invalid::Critical
+        | Invalid::NoKeys { .. }
+        | Invalid::UnknownKey
+        | Invalid::UnfitKey
+        | Invalid::Signature
+        | Invalid::NoEnd
+        | Invalid::Times
+        | Invalid::Expired
+        | Invalid::NotYet
+        | Invalid::Nonce
+        | Invalid::Revoked
+        | Invalid::NoPrincipal
+        | Invalid::LongPrincipal
+        | Invalid::LocalPrincipal
+        | Invalid::NoWorkspace
+        | Invalid::Workspace
+        | Invalid::NoType
+        | Invalid::GroupOverage => return None,
+    };
+    Some(found)
+}
+
+/// Returns `true` if `found` is one of the media types. The `application/` prefix is optional and case is ignored
+/// (RFC 7515, section 4.1.9).
+fn is_among(types: &[String], found: &str) -> bool {
+    let short = |text: &str| {
+        let lower = text.to_ascii_lowercase();
+        lower
+            .strip_prefix("application/")
+            .unwrap_or(&lower)
+            .to_owned()
+    };
+    types.iter().any(|allowed| short(allowed) == short(found))
+}
+
+fn shown(text: &str) -> String {
+    let clipped: String = text.chars().take(100).collect();
+    clipped.escape_debug().to_string()
+}
+
+/// Reads the file. Previously fetched keys are reused if their configuration is unchanged, whether the provider is
+/// active or still `waiting` for errors in other providers to be fixed.
+fn read(
+    path: &Path,
+    before: &[Trusted],
+    waiting: &mut Vec<Trusted>,
+) -> Result<Vec<Trusted>, ProvidersError> {
+    let shown = || path.display().to_string();
+    let bytes = match fs::read(path) {
+        Ok(bytes) => bytes,
+        // The file was deleted at runtime, so stop trusting its providers.
+        Err(error) if error.kind() == io::ErrorKind::NotFound && !before.is_empty() => {
+            tracing::error!(
+                path = shown(),
+                "the identity providers file was removed: tokens from these providers are now rejected"
+            );
+            return Ok(Vec::new());
+        }
+        Err(source) => {
+            return Err(ProvidersError::Unreadable {
+                path: shown(),
+                source,
+            });
+        }
+    };
+    let refused = |faults| ProvidersError::Faulty {
+        path: shown(),
+        faults,
+    };
+    let file = file::decode(&bytes, path).map_err(|error| ProvidersError::Unreadable {
+        path: shown(),
+        source: io::Error::new(io::ErrorKind::InvalidData, error),
+    })?;
+    let document = Document::parse(file.json.as_bytes()).map_err(refused)?;
+    let mut trusted = Vec::new();
+    let mut faults = Vec::new();
+    for (at, provider) in document.providers.into_iter().enumerate() {
+        let kept = before.iter().chain(waiting.iter()).find(|held| {
+            held.provider.keys == provider.keys && held.provider.issuer == provider.issuer
+        });
+        let keys = match kept {
+            Some(held) => Ok(Arc::clone(&held.keys)),
+            None => KeySet::open(&provider).map(Arc::new),
+        };
+        let client = provider.sign_in.as_ref().map(|_| Client::open(&provider));
+        let opened = keys.and_then(|keys| Ok((keys, client.transpose()?)));
+        match opened {
+            Ok((keys, client)) => trusted.push(Trusted {
+                provider,
+                keys,
+                client: client.map(Arc::new),
+            }),
+            Err(error) => {
+                let place = format!("/providers/{at}/keys");
+                faults.push(finding(place, INVALID_VALUE, chain(&error)));
+            }
+        }
+    }
+    if !faults.is_empty() {
+        *waiting = trusted;
+        return Err(refused(faults));
+    }
+    waiting.clear();
+    let mapped = trusted.iter().filter_map(|it| it.provider.grants.as_ref());
+    let grants = mapped.flat_map(|grants| grants.values.values().flatten());
+    given::warn_of_slips(path, grants);
+    let names: Vec<_> = trusted.iter().map(|it| it.provider.name.as_str()).collect();
+    tracing::info!(
+        file = shown(),
+        providers = names.join(", "),
+        "identity providers loaded"
+    );
+    Ok(trusted)
+}

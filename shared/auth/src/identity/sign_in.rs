@@ -1,0 +1,364 @@
+//! User sign-in through an identity provider, using the `OpenID` Connect authorization code flow with PKCE.
+//!
+//! The authorization request and the resulting code pass through the user's browser. This process then exchanges
+//! the code for tokens directly with the provider. `nonce` binds the ID token to the request. The code is useless
+//! without the `verifier`, which the browser holds only in an encrypted cookie.
+
+use std::{fs, io, sync::Arc, time::Duration};
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use compiler::input;
+use contracts::{canonical::Digest, time::Timestamp, wording::plain};
+use form_urlencoded::Serializer;
+use reqwest::{
+    RequestBuilder, StatusCode, Url,
+    header::{ACCEPT, CONTENT_TYPE},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use tokio::{
+    sync::{Mutex, Semaphore},
+    time::Instant,
+};
+
+use super::{
+    Providers, Trusted,
+    claims::{self, in_seconds},
+    document::{Provider, SignIn, TokenKind, discovery, is_fetchable},
+    fetch::{FetchError, Fetcher, answer},
+    genuine,
+    invalid::Invalid,
+    kept::Session,
+    key_set::KeySetError,
+    token::Token,
+};
+
+/// How long the provider's endpoints are cached, and how long a failed discovery is cached.
+const KNOWN_FOR: Duration = Duration::from_mins(10);
+const FAILED_FOR: Duration = Duration::from_secs(5);
+
+/// The maximum length of a provider's error message. Entra ID messages have about 500 characters.
+const PROVIDER_ERROR_CHARS_MAX: usize = 800;
+
+/// The maximum number of concurrent code exchanges. Further exchanges wait, so that this process cannot be used to
+/// flood a provider.
+const EXCHANGES_MAX: usize = 16;
+
+/// The state of a sign-in in progress. Stored only in the browser that started it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Begun {
+    /// The provider's name in the file.
+    pub provider: String,
+    pub state: String,
+    pub nonce: String,
+    pub verifier: String,
+    /// The URL that the provider redirects the browser to.
+    pub redirect_uri: String,
+    /// The page to open after sign-in.
+    pub next: String,
+    /// When the sign-in attempt expires, as a Unix time in seconds.
+    pub until: u64,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum SignInError {
+    #[error("no provider with this name is configured for sign-in")]
+    UnknownProvider,
+    #[error("the request to the provider failed")]
+    Unreachable(#[from] FetchError),
+    #[error("the provider rejected the authorization code ({status}): {reason}")]
+    Refused { status: StatusCode, reason: String },
+    #[error("the provider's response is missing `{0}`")]
+    NoToken(&'static str),
+    #[error("cannot read the client secret: check `signIn.clientSecretFile`")]
+    Secret(#[source] io::Error),
+    #[error("the {what} from the provider was rejected")]
+    Invalid {
+        what: &'static str,
+        #[source]
+        reason: Invalid,
+    },
+}
+
+/// The console's OIDC client for one provider.
+pub struct Client {
+    issuer: String,
+    fetcher: Fetcher,
+    known: Mutex<Option<Known>>,
+    exchanges: Semaphore,
+}
+
+struct Known {
+    at: Instant,
+    /// The discovered endpoints, or `None` if discovery failed.
+    addresses: Option<Arc<Addresses>>,
+}
+
+/// The provider's endpoints.
+struct Addresses {
+    authorization: Url,
+    token: Url,
+    /// Whether the client secret is sent with HTTP Basic authentication instead of in the form body.
+    is_basic: bool,
+}
+
+impl Client {
+    pub fn open(provider: &Provider) -> Result<Self, KeySetError> {
+        let url = discovery(&provider.issuer);
+        Ok(Self {
+            issuer: provider.issuer.clone(),
+            fetcher: Fetcher::open(&url, provider.keys.ca_file.as_deref())?,
+            known: Mutex::default(),
+            exchanges: Semaphore::new(EXCHANGES_MAX),
+        })
+    }
+
+    /// Returns the provider's endpoints. They are cached because anyone can start a sign-in.
+    async fn addresses(&self) -> Result<Arc<Addresses>, FetchError> {
+        let mut known = self.known.lock().await;
+        match known.as_ref() {
+            Some(Known {
+                at,
+                addresses: Some(addresses),
+            }) if at.elapsed() < KNOWN_FOR => return Ok(Arc::clone(addresses)),
+            Some(Known {
+                at,
+                addresses: None,
+            }) if at.elapsed() < FAILED_FOR => {
+                return Err(FetchError::Undiscovered(
+                    "the sign-in endpoints on the last attempt",
+                ));
+            }
+            Some(_) | None => {}
+        }
+        let found = self.discover().await.map(Arc::new);
+        *known = Some(Known {
+            at: Instant::now(),
+            addresses: found.as_ref().ok().cloned(),
+        });
+        found
+    }
+
+    async fn discover(&self) -> Result<Addresses, FetchError> {
+        let said = self.fetcher.description(&self.issuer).await?;
+        let url = |name: &str| {
+            let url = said.get(name).and_then(Value::as_str);
+            url.filter(|url| is_fetchable(url))
+                .and_then(|url| Url::parse(url).ok())
+        };
+        let methods = said.get("token_endpoint_auth_methods_supported");
+        let methods = methods.and_then(Value::as_array);
+        Ok(Addresses {
+            authorization: url("authorization_endpoint").ok_or(FetchError::Undiscovered(
+                "a usable sign-in URL (`authorization_endpoint`)",
+            ))?,
+            token: url("token_endpoint").ok_or(FetchError::Undiscovered(
+                "a usable token URL (`token_endpoint`)",
+            ))?,
+            is_basic: methods
+                .is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic")),
+        })
+    }
+
+    /// Exchanges the authorization code for tokens.
+    async fn exchange(
+        &self,
+        sign_in: &SignIn,
+        begun: &Begun,
+        code: &str,
+    ) -> Result<Map<String, Value>, SignInError> {
+        let secret = sign_in.client_secret_file.as_ref().map(fs::read_to_string);
+        let secret = secret.transpose().map_err(SignInError::Secret)?;
+        let secret = secret.as_deref().map(str::trim_end);
+        let addresses = self.addresses().await?;
+        let request = self.request(sign_in, begun, code, secret, &addresses);
+        let (status, bytes) = {
+            let _turn = self.exchanges.acquire().await;
+            answer(request).await?
+        };
+        let said = input::parse(&bytes).unwrap_or_default();
+        if status == StatusCode::OK {
+            return Ok(said);
+        }
+        let text = |name: &str| said.get(name).and_then(Value::as_str);
+        let secrets = outbound::Secrets::default();
+        secrets.register(secret.unwrap_or_default());
+        let description = text("error_description").map(|it| secrets.mask(it));
+        Err(SignInError::Refused {
+            status,
+            reason: provider_error(text("error"), description.as_deref()),
+        })
+    }
+
+    fn request(
+        &self,
+        sign_in: &SignIn,
+        begun: &Begun,
+        code: &str,
+        secret: Option<&str>,
+        addresses: &Addresses,
+    ) -> RequestBuilder {
+        let mut form = Serializer::new(String::new());
+        form.append_pair("grant_type", "authorization_code")
+            .append_pair("code", code)
+            .append_pair("redirect_uri", &begun.redirect_uri)
+            .append_pair("code_verifier", &begun.verifier);
+        let mut request = self.fetcher.client().post(addresses.token.clone());
+        match secret {
+            // The client ID and secret are form-encoded before they are joined (RFC 6749, section 2.3.1).
+            Some(secret) if addresses.is_basic => {
+                request = request.basic_auth(encoded(&sign_in.client_id), Some(encoded(secret)));
+            }
+            secret => {
+                form.append_pair("client_id", &sign_in.client_id);
+                form.extend_pairs(secret.map(|secret| ("client_secret", secret)));
+            }
+        }
+        request
+            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+            .header(ACCEPT, "application/json")
+            .body(form.finish())
+    }
+}
+
+/// Formats a provider's `error` and `error_description` as one line of limited length.
+pub fn provider_error(code: Option<&str>, description: Option<&str>) -> String {
+    let parts: Vec<&str> = code.into_iter().chain(description).collect();
+    if parts.is_empty() {
+        return "no reason given".to_owned();
+    }
+    let line = parts
+        .join(": ")
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
+    plain(&line)
+        .chars()
+        .take(PROVIDER_ERROR_CHARS_MAX)
+        .collect()
+}
+
+fn encoded(text: &str) -> String {
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
+}
+
+impl Providers {
+    /// Returns the names of the providers that support sign-in.
+    pub fn sign_ins(&self) -> Vec<String> {
+        let all = self.current();
+        let open = all.iter().filter(|trusted| trusted.client.is_some());
+        open.map(|trusted| trusted.provider.name.clone()).collect()
+    }
+
+    /// Returns the authorization URL to redirect the user to.
+    pub async fn question(&self, begun: &Begun) -> Result<Url, SignInError> {
+        let all = self.current();
+        let (_, sign_in, client) = client(&all, &begun.provider)?;
+        let mut url = client.addresses().await?.authorization.clone();
+        let hash = Digest::of(begun.verifier.as_bytes());
+        url.query_pairs_mut()
+            .extend_pairs(&sign_in.parameters)
+            .append_pair("response_type", "code")
+            .append_pair("client_id", &sign_in.client_id)
+            .append_pair("redirect_uri", &begun.redirect_uri)
+            .append_pair("scope", &sign_in.scopes.join(" "))
+            .append_pair("state", &begun.state)
+            .append_pair("nonce", &begun.nonce)
+            .append_pair("code_challenge", &URL_SAFE_NO_PAD.encode(hash.bytes()))
+            .append_pair("code_challenge_method", "S256");
+        Ok(url)
+    }
+
+    /// Completes a sign-in with the authorization `code` and returns the user's session.
+    pub async fn answered(
+        &self,
+        begun: &Begun,
+        code: &str,
+        now: Timestamp,
+    ) -> Result<Session, SignInError> {
+        let all = self.current();
+        let (trusted, sign_in, client) = client(&all, &begun.provider)?;
+        let said = client.exchange(sign_in, begun, code).await?;
+        let text = |name: &'static str| {
+            let text = said.get(name).and_then(Value::as_str);
+            text.ok_or(SignInError::NoToken(name))
+        };
+        let id = check_id(trusted, sign_in, begun, text("id_token")?, now).await;
+        let id = id.map_err(|reason| self.refused("ID token", reason, text("id_token").ok()))?;
+        let claims = match sign_in.token {
+            TokenKind::Id => id,
+            TokenKind::Access => {
+                let access = text("access_token")?;
+                let checked = check_access(trusted, access, now).await;
+                checked.map_err(|reason| self.refused("access token", reason, Some(access)))?
+            }
+        };
+        let provider = &trusted.provider;
+        claims::vouched(provider, &claims)
+            .map_err(|reason| self.refused("user account", reason, None))?;
+        if claims::has_group_overage(provider, &claims) {
+            let reason = Invalid::GroupOverage;
+            tracing::warn!(
+                provider = provider.name,
+                "a user may lack permissions: {reason}"
+            );
+        }
+        let until = in_seconds(now).saturating_add(sign_in.session_seconds.into());
+        Ok(Session::of(provider, &claims, until))
+    }
+
+    fn refused(&self, what: &'static str, reason: Invalid, token: Option<&str>) -> SignInError {
+        self.tell(
+            reason,
+            token.and_then(|text| Token::parse(text).ok()).as_ref(),
+        );
+        SignInError::Invalid { what, reason }
+    }
+}
+
+fn client<'a>(
+    all: &'a [Trusted],
+    name: &str,
+) -> Result<(&'a Trusted, &'a SignIn, &'a Client), SignInError> {
+    let trusted = all.iter().find(|trusted| trusted.provider.name == name);
+    let found = trusted.and_then(|trusted| {
+        let sign_in = trusted.provider.sign_in.as_ref()?;
+        Some((trusted, sign_in, trusted.client.as_deref()?))
+    });
+    found.ok_or(SignInError::UnknownProvider)
+}
+
+/// Validates the ID token (`OpenID` Connect Core, section 3.1.3.7) and returns its claims.
+async fn check_id(
+    trusted: &Trusted,
+    sign_in: &SignIn,
+    begun: &Begun,
+    text: &str,
+    now: Timestamp,
+) -> Result<Value, Invalid> {
+    let token = Token::parse(text)?;
+    genuine(std::slice::from_ref(trusted), &token).await?;
+    let claims = &token.claims;
+    claims::check_times(&trusted.provider, claims, now)?;
+    let own = std::slice::from_ref(&sign_in.client_id);
+    let is_for_another = match (claims.get("aud"), claims.get("azp")) {
+        (_, Some(client)) => *client != *sign_in.client_id,
+        (Some(Value::Array(named)), None) => named.len() != 1,
+        (_, None) => false,
+    };
+    if !claims::is_for(claims, own) || is_for_another {
+        return Err(Invalid::Audience);
+    }
+    if claims.get("nonce").and_then(Value::as_str) != Some(&begun.nonce) {
+        return Err(Invalid::Nonce);
+    }
+    Ok(token.claims)
+}
+
+/// Validates the access token as if a caller had sent it, and returns its claims.
+async fn check_access(trusted: &Trusted, text: &str, now: Timestamp) -> Result<Value, Invalid> {
+    let token = Token::parse(text)?;
+    genuine(std::slice::from_ref(trusted), &token).await?;
+    claims::principal(&trusted.provider, &token.claims, now)?;
+    Ok(token.claims)
+}

@@ -1,0 +1,13 @@
+//! Authenticates callers.
+//!
+//! * [`principals`]: callers with a token from the principals file
+//! * [`identity`]: callers with a token from an OpenID Connect provider, and browser sign-in
+//! * [`cookie`], [`seal`]: session cookies and their encryption
+//! * [`secret`]: a string that is never logged; [`watched`]: files that are reloaded when they change
+
+pub mod cookie;
+pub mod identity;
+pub mod principals;
+pub mod seal;
+pub mod secret;
+pub mod watched;

@@ -1,0 +1,88 @@
+//! Authenticated encryption ("sealing") of values stored in the browser. Any process with the key can decrypt them,
+//! so a session survives restarts and works on every projector and intake.
+
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use ring::{
+    aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
+    hkdf::{HKDF_SHA256, Salt},
+};
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::secret::Secret;
+
+/// The minimum key length in the file: 16 random bytes in hexadecimal.
+const CHARS_MIN: usize = 32;
+
+/// The purpose of a sealed value. A value sealed for one purpose cannot be opened for another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Purpose {
+    Session,
+    SignIn,
+}
+
+impl Purpose {
+    fn bytes(self) -> &'static [u8] {
+        match self {
+            Self::Session => b"control-plane session 1",
+            Self::SignIn => b"control-plane sign-in 1",
+        }
+    }
+}
+
+/// The session keys. The first key encrypts and all keys decrypt, which allows key rotation.
+pub struct Seal(Vec<LessSafeKey>);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "each session key must have at least {CHARS_MIN} characters, one key per line: generate one with \
+     `openssl rand -hex 32`"
+)]
+pub struct TooShort;
+
+impl Seal {
+    /// Parses the keys, one per line.
+    pub fn of(text: &Secret) -> Result<Self, TooShort> {
+        let lines = text.reveal().lines().map(str::trim);
+        let lines: Vec<_> = lines.filter(|line| !line.is_empty()).collect();
+        if lines.is_empty() || lines.iter().any(|line| line.len() < CHARS_MIN) {
+            return Err(TooShort);
+        }
+        let keys: Option<_> = lines.into_iter().map(key).collect();
+        keys.map(Self).ok_or(TooShort)
+    }
+
+    /// Encrypts a value. `random` must never be reused.
+    pub fn seal(
+        &self,
+        purpose: Purpose,
+        value: &impl Serialize,
+        random: [u8; 32],
+    ) -> Option<String> {
+        let mut bytes = serde_json::to_vec(value).ok()?;
+        let nonce: [u8; NONCE_LEN] = *random.first_chunk()?;
+        let aad = Aad::from(purpose.bytes());
+        let key = self.0.first()?;
+        key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), aad, &mut bytes)
+            .ok()?;
+        let sealed = [nonce.as_slice(), &bytes].concat();
+        Some(URL_SAFE_NO_PAD.encode(sealed))
+    }
+
+    /// Decrypts a value that was sealed for this purpose with any of the keys.
+    pub fn open<T: DeserializeOwned>(&self, purpose: Purpose, text: &str) -> Option<T> {
+        let sealed = URL_SAFE_NO_PAD.decode(text).ok()?;
+        let (nonce, bytes) = sealed.split_first_chunk::<NONCE_LEN>()?;
+        self.0.iter().find_map(|key| {
+            let mut bytes = bytes.to_vec();
+            let nonce = Nonce::assume_unique_for_key(*nonce);
+            let opened = key.open_in_place(nonce, Aad::from(purpose.bytes()), &mut bytes);
+            serde_json::from_slice(opened.ok()?).ok()
+        })
+    }
+}
+
+fn key(line: &str) -> Option<LessSafeKey> {
+    let secret = Salt::new(HKDF_SHA256, b"control-plane").extract(line.as_bytes());
+    let key = secret.expand(&[b"sessions"], &AES_256_GCM).ok()?;
+    Some(LessSafeKey::new(UnboundKey::from(key)))
+}

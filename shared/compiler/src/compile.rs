@@ -1,0 +1,519 @@
+//! The plan compiler. It takes an intent, a draft and the catalog, and returns either a plan or all findings.
+//!
+//! * [`playbook`]: finds the playbook that matches an intent and expands it into a draft
+//! * [`lists`]: expands `forEach` into one step per item
+//! * [`inputs`]: validates a step's inputs against its action
+//! * [`references`]: validates references to the outputs of other steps
+//! * [`conditions`]: validates and records step conditions
+//! * [`undoing`]: validates compensation steps
+//!
+//! Compilation is deterministic: the same inputs produce the same bytes, regardless of the order of keys in the
+//! draft or of installations in the catalog.
+
+mod compensation;
+mod conditions;
+pub mod inputs;
+mod lists;
+mod playbook;
+mod references;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+};
+
+use crate::skills::Skills;
+use contracts::{
+    canonical::Digest,
+    events::planner::PlanSource,
+    facts::facts_digest,
+    ids::{ActionName, Pin, StepId, WorkspaceId},
+    manifest::{ActionDefinition, Effect, Playbook},
+    plan::{Finding, Plan, PlanStep, RetryPolicy},
+};
+use serde::Serialize;
+use serde_json::Value;
+
+pub use self::playbook::playbook_of;
+use self::{
+    lists::ByItem,
+    playbook::{Expanded, Params},
+};
+use crate::{
+    binding::{self, Binding, Bound, Place},
+    condition::Parsed,
+    draft::{self, DraftStep, Findings, Uses},
+    rules::Rules,
+    skills::{
+        Builtin, EntryPoint, InstalledSkill,
+        builtins::{WAIT_MS_MAX, signal_ms, wait_ms},
+    },
+};
+
+/// The compiler version of this build. It is incremented whenever the same inputs compile to different bytes.
+/// [`Rules`] defines the differences between versions.
+pub const COMPILER_VERSION: u32 = Rules::NEWEST.compiler();
+
+/// The attempt timeout if neither the draft nor the action sets one: 30 seconds. For longer work, a worker should
+/// accept the step and complete it asynchronously.
+const TIMEOUT_MS_DEFAULT: u64 = 30_000;
+
+/// Grace period added to the duration of a `core.wait` or `core.signal` step to form its timeout.
+const WAIT_GRACE_MS: u64 = 60_000;
+
+/// The source of a plan's steps.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Source<'a> {
+    /// A draft, and the origin to record for it.
+    Draft {
+        draft: &'a Value,
+        origin: PlanSource,
+    },
+    /// A playbook and its parameters.
+    Playbook {
+        skill: &'a InstalledSkill,
+        name: &'a str,
+        playbook: &'a Playbook,
+        params: Value,
+    },
+}
+
+/// A compiled plan and the metadata recorded with it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Compiled {
+    pub plan: Plan,
+    pub hash: Digest,
+    /// Sorted, without duplicates.
+    pub pins: Vec<Pin>,
+    pub source: PlanSource,
+    pub facts_digest: Digest,
+}
+
+/// The result of a failed compilation.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Refused {
+    pub findings: Vec<Finding>,
+    pub facts_digest: Digest,
+}
+
+/// The part of the catalog that the compiler read: the state of each skill that the draft references.
+#[derive(Debug, Default, Serialize)]
+struct Read {
+    skills: BTreeMap<String, Option<(Pin, bool)>>,
+}
+
+/// Compiles `source` against `skills`.
+pub fn compile(
+    source: Source<'_>,
+    workspace: &WorkspaceId,
+    skills: &dyn Skills,
+) -> Result<Compiled, Refused> {
+    compile_by(Rules::NEWEST, source, workspace, skills)
+}
+
+/// Like [`compile`], but uses the compiler version of `rules`.
+pub fn compile_by(
+    rules: Rules,
+    source: Source<'_>,
+    workspace: &WorkspaceId,
+    skills: &dyn Skills,
+) -> Result<Compiled, Refused> {
+    let mut findings = Findings::default();
+    let Expanded {
+        draft,
+        origin,
+        mut reported,
+        params,
+    } = match source {
+        Source::Draft { draft, origin } => Expanded {
+            draft: draft.clone(),
+            origin,
+            reported: BTreeSet::new(),
+            params: None,
+        },
+        Source::Playbook {
+            skill,
+            name,
+            playbook,
+            params,
+        } => playbook::expand(rules.forms(), skill, name, playbook, &params, &mut findings),
+    };
+    let mut read = Read::default();
+    let steps = draft::read_by(rules, &draft, &mut findings);
+    let steps = lists::expand(rules.forms(), steps, &mut reported, &mut findings);
+    // An error shared by all items of a list is reported only for the first item.
+    let mut told_before = Findings::default();
+    let resolved: Vec<Resolved<'_>> = steps
+        .iter()
+        .map(|step| {
+            let findings = if step.is_first() {
+                &mut findings
+            } else {
+                &mut told_before
+            };
+            Resolved {
+                step,
+                action: action(step, workspace, skills, &mut read, findings),
+                bound: binding::find_in(rules.forms(), &step.with),
+                condition: conditions::read(step, findings),
+            }
+        })
+        .collect();
+    check_needs(&steps, &mut findings);
+    check_cycles(&resolved, &mut findings);
+    let mut by_item = ByItem::default();
+    let needs = compensation::Needs::of(&resolved);
+    for step in &resolved {
+        let check = |findings: &mut Findings| {
+            inputs::check(step, &resolved, rules, &reported, findings);
+            conditions::check(step, &resolved, params.as_ref(), findings);
+            compensation::check(step, &needs, findings);
+        };
+        match &step.step.item {
+            Some(item) => by_item.add(item, check),
+            None => check(&mut findings),
+        }
+    }
+    by_item.tell(&steps, &mut findings);
+    inputs::check_total(&resolved, rules, &mut findings);
+    let facts_digest = facts_digest(&read);
+    let refused = |findings: Findings| Refused {
+        findings: findings.into_sorted(),
+        facts_digest,
+    };
+    if !findings.is_empty() {
+        return Err(refused(findings));
+    }
+    let mut steps: Vec<PlanStep> = (resolved.iter())
+        .filter_map(|step| plan_step(step, params.as_ref(), rules, workspace, skills))
+        .collect();
+    steps.sort_by(|a, b| a.id.cmp(&b.id));
+    let pins: BTreeSet<Pin> = steps.iter().map(|step| step.uses.clone()).collect();
+    let plan = Plan { steps };
+    match rules.canonical().digest(&plan) {
+        Ok(hash) => Ok(Compiled {
+            hash,
+            plan,
+            pins: pins.into_iter().collect(),
+            source: origin,
+            facts_digest,
+        }),
+        Err(error) => {
+            findings.add(error.path.clone(), "NUMBER_NOT_EXACT", error.to_string());
+            Err(refused(findings))
+        }
+    }
+}
+
+/// A draft step and everything known about it at compile time.
+struct Resolved<'a> {
+    step: &'a DraftStep,
+    /// The step's action, if it exists.
+    action: Option<(&'a InstalledSkill, &'a ActionDefinition)>,
+    /// The bindings in its inputs.
+    bound: Vec<Bound>,
+    condition: Option<Rc<Parsed>>,
+}
+
+/// Finds a step whose output other steps can read. Compensation steps are excluded because they may never run.
+fn find<'a, 'b>(steps: &'a [Resolved<'b>], id: &StepId) -> Option<&'a Resolved<'b>> {
+    let mut steps = steps.iter().filter(|it| it.step.undoes.is_none());
+    steps.find(|it| it.step.id == *id)
+}
+
+fn action<'a>(
+    step: &'a DraftStep,
+    workspace: &WorkspaceId,
+    skills: &'a dyn Skills,
+    read: &mut Read,
+    findings: &mut Findings,
+) -> Option<(&'a InstalledSkill, &'a ActionDefinition)> {
+    let Some(Uses {
+        key,
+        version,
+        action,
+    }) = &step.uses
+    else {
+        return None;
+    };
+    let path = format!("{}/uses", step.path);
+    let found = skills.resolve(workspace, key, version.as_ref());
+    let asked = match version {
+        Some(version) => format!("{key}@{version}"),
+        None => key.to_string(),
+    };
+    let seen = found.map(|skill| (skill.pin.clone(), skill.enabled));
+    read.skills.insert(asked.clone(), seen);
+    let Some(skill) = found else {
+        let disabled = version.is_none() && skills.has_version(workspace, key);
+        if disabled {
+            findings.add(
+                path,
+                "SKILL_DISABLED",
+                format!("every version of `{key}` is disabled"),
+            );
+        } else {
+            findings.add(
+                path,
+                "UNKNOWN_SKILL",
+                format!("skill `{asked}` is not installed: install it or correct the name"),
+            );
+        }
+        return None;
+    };
+    if !skill.enabled {
+        findings.add(
+            &path,
+            "SKILL_DISABLED",
+            format!("skill `{asked}` is disabled"),
+        );
+    }
+    let definition = skill.metadata.actions.get(action);
+    if definition.is_none() {
+        let known: Vec<&str> = skill
+            .metadata
+            .actions
+            .keys()
+            .map(ActionName::as_str)
+            .collect();
+        findings.add(
+            path,
+            "UNKNOWN_ACTION",
+            format!(
+                "skill `{key}` has no action `{action}`; available actions: {}",
+                known.join(", ")
+            ),
+        );
+    }
+    definition.map(|definition| (skill, definition))
+}
+
+/// The dependencies of a step.
+struct Before {
+    /// Steps that must complete: those listed in `needs` or referenced without a default.
+    needs: BTreeSet<StepId>,
+    /// The remaining dependencies, which must either complete or be skipped.
+    after: BTreeSet<StepId>,
+}
+
+fn before(resolved: &Resolved<'_>) -> Before {
+    let step = resolved.step;
+    let named = |ids: &[(String, StepId)]| ids.iter().map(|(_, id)| id.clone()).collect();
+    let (mut needs, mut after): (BTreeSet<_>, BTreeSet<_>) =
+        (named(&step.needs), named(&step.after));
+    let bindings = resolved.bound.iter();
+    let bindings = bindings.filter_map(|bound| bound.binding.as_ref().ok());
+    for reference in bindings.flat_map(Binding::references) {
+        let Place::Output { step, .. } = &reference.place else {
+            continue;
+        };
+        if reference.default.is_none() {
+            needs.insert(step.clone());
+        } else {
+            after.insert(step.clone());
+        }
+    }
+    if let Some(condition) = &resolved.condition {
+        needs.extend(condition.steps.iter().cloned());
+    }
+    if let Some(undone) = &step.undoes {
+        // By the time a compensation step starts, no other step can make progress, so it needs no ordering.
+        needs.insert(undone.clone());
+        after.clear();
+    }
+    after.retain(|id| !needs.contains(id));
+    Before { needs, after }
+}
+
+fn check_needs(steps: &[DraftStep], findings: &mut Findings) {
+    // A compensation step cannot be a dependency, because it may never run.
+    let known = steps.iter().filter(|step| step.undoes.is_none());
+    let known: BTreeSet<&StepId> = known.map(|step| &step.id).collect();
+    for step in steps.iter().filter(|step| step.is_first()) {
+        for (path, id) in &step.needs {
+            if *id == step.id {
+                findings.add(
+                    path,
+                    "SELF_DEPENDENCY",
+                    format!("step `{id}` depends on itself"),
+                );
+            } else if !known.contains(id) {
+                findings.add(path, "UNKNOWN_STEP", format!("unknown step `{id}`"));
+            }
+        }
+        for (path, id) in &step.after {
+            if *id == step.id {
+                let message = format!("step `{id}` cannot run after itself");
+                findings.add(path, "SELF_DEPENDENCY", message);
+            } else if !known.contains(id) {
+                findings.add(path, "UNKNOWN_STEP", format!("unknown step `{id}`"));
+            }
+        }
+    }
+}
+
+/// Adds one finding per dependency cycle. A step in an already reported cycle gets no separate finding.
+fn check_cycles(steps: &[Resolved<'_>], findings: &mut Findings) {
+    let steps = steps.iter().filter(|it| it.step.undoes.is_none());
+    let known: BTreeSet<&StepId> = steps.clone().map(|resolved| &resolved.step.id).collect();
+    let mut edges: BTreeMap<&StepId, BTreeSet<StepId>> = steps
+        .clone()
+        .map(|resolved| {
+            let id = &resolved.step.id;
+            let Before { needs, after } = before(resolved);
+            let before = needs.into_iter().chain(after);
+            let before = before.filter(|need| need != id && known.contains(need));
+            (id, before.collect())
+        })
+        .collect();
+    // A step cannot be in a cycle if none of its dependencies is. This eliminates every step of a draft written in
+    // dependency order.
+    for Resolved { step, .. } in steps.clone() {
+        if !edges
+            .get(&step.id)
+            .into_iter()
+            .flatten()
+            .any(|need| edges.contains_key(need))
+        {
+            edges.remove(&step.id);
+        }
+    }
+    let mut reported: BTreeSet<StepId> = BTreeSet::new();
+    for Resolved { step, .. } in steps.filter(|resolved| resolved.step.is_first()) {
+        if reported.contains(&step.id) {
+            continue;
+        }
+        let Some(cycle) = cycle_through(&step.id, &edges) else {
+            continue;
+        };
+        let path: Vec<String> = cycle.iter().map(|id| format!("`{id}`")).collect();
+        findings.add(
+            format!("{}/needs", step.path),
+            "CYCLE",
+            format!("dependency cycle: {} → `{}`", path.join(" → "), step.id),
+        );
+        reported.extend(cycle);
+    }
+}
+
+/// Finds a shortest dependency cycle through `start`.
+fn cycle_through(
+    start: &StepId,
+    edges: &BTreeMap<&StepId, BTreeSet<StepId>>,
+) -> Option<Vec<StepId>> {
+    let mut came_from: BTreeMap<StepId, StepId> = BTreeMap::new();
+    let mut queue = std::collections::VecDeque::from([start.clone()]);
+    while let Some(at) = queue.pop_front() {
+        for next in edges.get(&at).into_iter().flatten() {
+            if next == start {
+                let mut cycle = vec![at.clone()];
+                let mut step = &at;
+                while let Some(earlier) = came_from.get(step) {
+                    cycle.push(earlier.clone());
+                    step = earlier;
+                }
+                cycle.reverse();
+                return Some(cycle);
+            }
+            if !came_from.contains_key(next) {
+                came_from.insert(next.clone(), at.clone());
+                queue.push_back(next.clone());
+            }
+        }
+    }
+    None
+}
+
+fn plan_step(
+    resolved: &Resolved<'_>,
+    params: Option<&Params<'_>>,
+    rules: Rules,
+    workspace: &WorkspaceId,
+    skills: &dyn Skills,
+) -> Option<PlanStep> {
+    let step = resolved.step;
+    let (skill, action) = resolved.action?;
+    let current = skills.successor(workspace, &skill.pin, &step.uses.as_ref()?.action);
+    let current = current.filter(|_| rules.inherit_raised_effects());
+    let is_repeatable = may_repeat(action) && current.is_none_or(may_repeat);
+    let with = binding::settled(rules.forms(), &step.with);
+    let Before { needs, after } = before(resolved);
+    Some(PlanStep {
+        id: step.id.clone(),
+        uses: skill.pin.clone(),
+        action: step.uses.as_ref()?.action.clone(),
+        needs: needs.into_iter().collect(),
+        after: after.into_iter().collect(),
+        when: conditions::recorded(resolved, params, rules),
+        undoes: step.undoes.clone(),
+        retry: step
+            .retry
+            .or_else(|| action.retry.map(|retry| bounded(retry, rules)))
+            .unwrap_or_else(|| unasked_retry(action, rules)),
+        timeout_ms: timeout_ms(step, &with, skill, action),
+        with,
+        ask_before_repeat: rules.ask_before_repeat() && !is_repeatable,
+    })
+}
+
+/// Caps a retry policy at the limits for drafts. A manifest installed by an earlier release may exceed them.
+fn bounded(retry: RetryPolicy, rules: Rules) -> RetryPolicy {
+    if !rules.bound_installed_retries() {
+        return retry;
+    }
+    RetryPolicy {
+        max_attempts: retry.max_attempts.min(draft::ATTEMPTS_MAX),
+        backoff_ms: retry.backoff_ms.min(draft::BACKOFF_MS_MAX),
+        backoff_ms_max: retry.backoff_ms_max.min(draft::BACKOFF_MS_MAX),
+    }
+}
+
+/// Returns the default retry policy, used if neither the manifest nor the draft sets `retry`. Actions with an
+/// external, money or irreversible effect get a single attempt.
+fn unasked_retry(action: &ActionDefinition, rules: Rules) -> RetryPolicy {
+    if rules.ask_before_repeat() && is_final(action.effect) {
+        RetryPolicy::once()
+    } else {
+        RetryPolicy::default()
+    }
+}
+
+fn is_final(effect: Effect) -> bool {
+    match effect {
+        Effect::Read | Effect::Write => false,
+        Effect::External | Effect::Money | Effect::Irreversible => true,
+    }
+}
+
+/// Returns whether an attempt with an unknown outcome may be retried without operator confirmation.
+///
+/// Only the manifest decides this, never the draft, because the publisher knows how its workers behave. In
+/// manifests without `remembersKeys`, a `retry` of more than one attempt opts in to retries after timeouts, each
+/// with the same idempotency key. A `write` is reversible, so by default it is retried with the same key.
+fn may_repeat(action: &ActionDefinition) -> bool {
+    let asked_for = || {
+        let retry = action.retry.as_ref();
+        !is_final(action.effect) || retry.is_some_and(|retry| retry.max_attempts > 1)
+    };
+    action.effect == Effect::Read || action.remembers_keys.unwrap_or_else(asked_for)
+}
+
+fn timeout_ms(
+    step: &DraftStep,
+    with: &Value,
+    skill: &InstalledSkill,
+    action: &ActionDefinition,
+) -> u64 {
+    // The duration is an input. If it is a binding, its value is not known yet, but the schema limits it.
+    let own = match skill.entry_point {
+        EntryPoint::Builtin(Builtin::Wait) => Some(wait_ms(with).unwrap_or(WAIT_MS_MAX)),
+        EntryPoint::Builtin(Builtin::Signal) => Some(signal_ms(with)),
+        EntryPoint::Builtin(Builtin::Echo) | EntryPoint::Nats(_) => None,
+    };
+    if let Some(ms) = own {
+        return ms.saturating_add(WAIT_GRACE_MS);
+    }
+    step.timeout_ms
+        .or(action.timeout_ms)
+        .unwrap_or(TIMEOUT_MS_DEFAULT)
+}

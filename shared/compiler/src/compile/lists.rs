@@ -1,0 +1,453 @@
+//! Expands `forEach` into one step per list item, so that the whole plan is known, evaluated and approved before it
+//! starts.
+//!
+//! Step `refund` with a list of two items becomes `refund-0` and `refund-1`. A step that needs `refund` needs both,
+//! and a reference to its output yields a list of both outputs.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+};
+
+use contracts::{ids::StepId, plan::Finding};
+use serde_json::{Map, Value, json};
+
+use crate::{
+    binding::{self, Binding, Forms, Place, Reference, plain, size, text},
+    draft::{self, DraftStep, Findings, ForEach, ListItem, STEPS_MAX},
+    schema,
+};
+
+/// Approximate limit, in bytes, on the combined inputs of all expanded steps. Inputs written once may be repeated
+/// for every item.
+const BYTES_MAX: usize = 1024 * 1024;
+
+/// Approximate size of a reference to another step.
+const REFERENCE_BYTES: usize = 100;
+
+/// Maximum number of steps listed in one finding.
+const NAMED_MAX: usize = 5;
+
+/// Replaces each `forEach` step with one step per item. `reported` contains the pointers of bindings that already
+/// have findings, and this function adds to it.
+///
+/// Nothing is expanded if any list is invalid, to avoid reporting follow-on errors.
+pub(super) fn expand(
+    forms: Forms,
+    steps: Vec<DraftStep>,
+    reported: &mut BTreeSet<String>,
+    findings: &mut Findings,
+) -> Vec<DraftStep> {
+    let mut lists = BTreeMap::new();
+    let mut is_whole = true;
+    for step in &steps {
+        if let Some(undone) = &step.undoes {
+            // A compensation step is expanded once per item of the step that it compensates, which precedes it.
+            if let Some(items) = lists.get(undone).cloned() {
+                lists.insert(step.id.clone(), items);
+            }
+        } else if let Some(list) = &step.for_each {
+            let path = format!("{}/forEach", step.path);
+            match items(forms, list) {
+                Ok(items) => {
+                    lists.insert(step.id.clone(), items);
+                }
+                Err(_) if reported.contains(&path) => is_whole = false,
+                Err(message) => {
+                    findings.add(path, "FOR_EACH_INVALID", message);
+                    is_whole = false;
+                }
+            }
+        }
+    }
+    if lists.is_empty() || !is_whole {
+        return steps;
+    }
+    let own = |step: &DraftStep| lists.get(&step.id).map_or(1, Vec::len);
+    let count: usize = steps.iter().map(own).sum();
+    if count == 0 || count > STEPS_MAX {
+        let (code, message) = if count == 0 {
+            (
+                "STEPS_MISSING",
+                "the plan has no steps because every `forEach` list is empty".to_owned(),
+            )
+        } else {
+            let message = format!(
+                "the plan has {count} steps after expanding `forEach`; the limit is {STEPS_MAX}"
+            );
+            ("TOO_MANY_STEPS", message)
+        };
+        findings.add("/steps", code, message);
+        return steps;
+    }
+    let mut expansion = Expansion {
+        forms,
+        lists: &lists,
+        undone: None,
+        room: BYTES_MAX,
+        reported,
+        findings,
+    };
+    let mut expanded = Vec::with_capacity(count);
+    for step in &steps {
+        match lists.get(&step.id) {
+            Some(items) => expansion.each(step, items, &mut expanded),
+            None => expanded.push(expansion.step(step, step.id.clone(), None)),
+        }
+        if expansion.room == 0 {
+            let message = format!(
+                "the plan exceeds {BYTES_MAX} bytes after expanding `forEach`: pass large data by reference"
+            );
+            expansion
+                .findings
+                .add(&step.path, "INPUT_TOO_LARGE", message);
+            return steps;
+        }
+    }
+    draft::refuse_duplicates(&expanded, findings);
+    expanded
+}
+
+/// Returns the items of a list, or an error message if they are not known at compile time.
+fn items(forms: Forms, list: &ForEach) -> Result<Vec<Value>, String> {
+    let bound = binding::find_in(forms, &list.items);
+    for bound in &bound {
+        match &bound.binding {
+            Ok(binding) if binding.is_known() => {}
+            Ok(_) => {
+                return Err(
+                    "the items must be known before the plan starts, because each one is subject to \
+                     approval: list them in the draft or take them from a parameter"
+                        .to_owned(),
+                );
+            }
+            Err(error) => return Err(error.to_string()),
+        }
+    }
+    let items = binding::known_part(forms, &list.items);
+    let kind = text::kind(&items);
+    let Value::Array(items) = items else {
+        return Err(format!("`forEach` must be a list, not {kind}"));
+    };
+    Ok(items)
+}
+
+struct Expansion<'a> {
+    forms: Forms,
+    lists: &'a BTreeMap<StepId, Vec<Value>>,
+    /// The `forEach` step and the specific item step that the current step compensates.
+    undone: Option<(StepId, StepId)>,
+    /// The remaining size allowance for inputs, in bytes. Zero if the limit is exceeded.
+    room: usize,
+    reported: &'a mut BTreeSet<String>,
+    findings: &'a mut Findings,
+}
+
+impl Expansion<'_> {
+    fn each(&mut self, step: &DraftStep, items: &[Value], expanded: &mut Vec<DraftStep>) {
+        let schema = Rc::new(match step.when {
+            Some(_) => described(&items.iter().collect::<Vec<_>>()),
+            None => Value::Bool(true),
+        });
+        let max_parallel = step.for_each.as_ref().and_then(|list| list.max_parallel);
+        for (index, value) in items.iter().enumerate() {
+            let Some(id) = item_id(&step.id, index) else {
+                let message = format!(
+                    "the step ID is too long once the item index is appended, as in `{}-{index}`",
+                    step.id
+                );
+                self.findings
+                    .add(format!("{}/id", step.path), "STEP_ID_INVALID", message);
+                return;
+            };
+            let item = ListItem {
+                list: step.id.clone(),
+                index,
+                value: value.clone(),
+                schema: Rc::clone(&schema),
+            };
+            let read_by_condition = step.when.as_ref().map_or(0, |_| size(value));
+            self.takes(read_by_condition);
+            let mut one = self.step(step, id, Some(item));
+            // An item starts after the item `maxParallel` positions earlier has finished.
+            let earlier = max_parallel.and_then(|most| index.checked_sub(most));
+            if let Some(earlier) = earlier.and_then(|earlier| item_id(&step.id, earlier)) {
+                one.after
+                    .push((format!("{}/maxParallel", step.path), earlier));
+            }
+            expanded.push(one);
+            if self.room == 0 {
+                return;
+            }
+        }
+    }
+
+    /// Builds the planned form of a step, for one list item if `item` is given.
+    fn step(&mut self, step: &DraftStep, id: StepId, item: Option<ListItem>) -> DraftStep {
+        self.takes(if item.is_some() { size(&step.with) } else { 0 });
+        self.undone = step.undoes.clone().and_then(|list| {
+            let undone = item_id(&list, item.as_ref()?.index)?;
+            Some((list, undone))
+        });
+        let base = format!("{}/with", step.path);
+        let with = binding::substitute(self.forms, &step.with, |path, binding| {
+            let path = format!("{base}{path}");
+            match binding {
+                Binding::Value(reference) => self.value(&path, reference, item.as_ref()),
+                Binding::Text(text) => Some(self.text(&path, text, item.as_ref())),
+                Binding::Literal(_) | Binding::Secret(_) => None,
+            }
+        });
+        let undone = self.undone.take().map(|(_, undone)| undone);
+        DraftStep {
+            id,
+            undoes: undone.or_else(|| step.undoes.clone()),
+            needs: self.each_of(&step.needs),
+            after: self.each_of(&step.after),
+            for_each: None,
+            item,
+            with,
+            ..step.clone()
+        }
+    }
+
+    fn takes(&mut self, bytes: usize) {
+        self.room = self.room.saturating_sub(bytes);
+    }
+
+    /// Replaces the ID of each `forEach` step with the IDs of its item steps.
+    fn each_of(&mut self, named: &[(String, StepId)]) -> Vec<(String, StepId)> {
+        let mut each = Vec::new();
+        for (path, id) in named {
+            match self.lists.get(id) {
+                Some(items) => {
+                    self.takes(items.len() * id.as_str().len());
+                    let ids = (0..items.len()).filter_map(|index| item_id(id, index));
+                    each.extend(ids.map(|id| (path.clone(), id)));
+                }
+                None => each.push((path.clone(), id.clone())),
+            }
+        }
+        each
+    }
+
+    fn value(
+        &mut self,
+        path: &str,
+        reference: &Reference,
+        item: Option<&ListItem>,
+    ) -> Option<Value> {
+        match &reference.place {
+            Place::Item(pointer) => {
+                let value = self.item(path, pointer, reference, item?)?;
+                self.takes(size(value));
+                (self.room > 0).then(|| plain(value))
+            }
+            Place::Output { step, pointer } if pointer.is_empty() && !self.is_undone(step) => {
+                let items = self.lists.get(step)?;
+                self.takes(items.len() * REFERENCE_BYTES);
+                let ids = (0..items.len()).filter_map(|index| item_id(step, index));
+                let outputs = ids.map(|id| output(&id, "", reference.default.as_ref()));
+                (self.room > 0).then(|| Value::Array(outputs.collect()))
+            }
+            Place::Output { .. } => {
+                let one = self.redirected(path, reference)?;
+                let Place::Output { step, pointer } = &one.place else {
+                    return None;
+                };
+                Some(output(step, pointer, one.default.as_ref()))
+            }
+            Place::Param(_) => None,
+        }
+    }
+
+    fn text(&mut self, path: &str, text: &text::Template, item: Option<&ListItem>) -> Value {
+        let text = text.redirected(|reference| self.redirected(path, reference));
+        let filled = text.filled(|reference| {
+            let Place::Item(pointer) = &reference.place else {
+                return None;
+            };
+            let item = item?;
+            let value = self.item(path, pointer, reference, item)?;
+            match text::shown_or(value, reference.default.as_ref()) {
+                Ok(shown) => {
+                    self.takes(shown.len());
+                    (self.room > 0).then_some(shown)
+                }
+                Err(found) => {
+                    let message = format!(
+                        "the item of `{}-{}` has {found} at `{pointer}`, but `$text` accepts only strings, \
+                         numbers and booleans",
+                        item.list, item.index
+                    );
+                    self.fault(path, "BINDING_TYPE", message);
+                    None
+                }
+            }
+        });
+        filled.input()
+    }
+
+    fn item<'v>(
+        &mut self,
+        path: &str,
+        pointer: &str,
+        reference: &'v Reference,
+        item: &'v ListItem,
+    ) -> Option<&'v Value> {
+        let value = item.value.pointer(pointer).or(reference.default.as_ref());
+        if value.is_none() {
+            let message = format!(
+                "the item of `{}-{}` has no value at `{pointer}`",
+                item.list, item.index
+            );
+            self.fault(path, "ITEM_MISSING", message);
+        }
+        value
+    }
+
+    /// Redirects a reference to the item's step: `/steps/refund/output/0/id` becomes `/steps/refund-0/output/id`.
+    fn redirected(&mut self, path: &str, reference: &Reference) -> Option<Reference> {
+        let Place::Output { step, pointer } = &reference.place else {
+            return None;
+        };
+        if let Some((_, undone)) = self.undone.as_ref().filter(|(list, _)| list == step) {
+            return Some(Reference {
+                place: Place::Output {
+                    step: undone.clone(),
+                    pointer: pointer.clone(),
+                },
+                default: reference.default.clone(),
+            });
+        }
+        let count = self.lists.get(step)?.len();
+        let mut tokens = pointer.splitn(3, '/').skip(1);
+        let (index, rest) = (tokens.next(), tokens.next());
+        let index = index.and_then(|index| index.parse().ok());
+        let Some(id) = index
+            .filter(|index| *index < count)
+            .and_then(|index| item_id(step, index))
+        else {
+            let message = format!(
+                "`{step}` expands to one step for each of {count} items: reference an output by index, such \
+                 as `/steps/{step}/output/0`"
+            );
+            self.fault(path, "BINDING_UNKNOWN_OUTPUT", message);
+            return None;
+        };
+        Some(Reference {
+            place: Place::Output {
+                step: id,
+                pointer: rest.map_or_else(String::new, |rest| format!("/{rest}")),
+            },
+            default: reference.default.clone(),
+        })
+    }
+
+    /// Returns whether the current step compensates an item of this list. If so, references to the list refer to
+    /// that item.
+    fn is_undone(&self, list: &StepId) -> bool {
+        self.undone
+            .as_ref()
+            .is_some_and(|(undone, _)| undone == list)
+    }
+
+    fn fault(&mut self, path: &str, code: &str, message: String) {
+        self.findings.add(path, code, message);
+        self.reported.insert(path.to_owned());
+    }
+}
+
+/// Returns the ID of an item's step, or `None` if it would be too long.
+fn item_id(list: &StepId, index: usize) -> Option<StepId> {
+    format!("{list}-{index}").parse().ok()
+}
+
+fn output(step: &StepId, pointer: &str, default: Option<&Value>) -> Value {
+    let mut members = Map::new();
+    members.insert(
+        "$from".to_owned(),
+        format!("/steps/{step}/output{pointer}").into(),
+    );
+    if let Some(default) = default {
+        members.insert("default".to_owned(), default.clone());
+    }
+    Value::Object(members)
+}
+
+/// Infers a schema from the given values.
+fn described(values: &[&Value]) -> Value {
+    let mut types = BTreeSet::new();
+    let mut members: BTreeMap<&str, Vec<&Value>> = BTreeMap::new();
+    let mut items = Vec::new();
+    for value in values {
+        types.insert(schema::type_of(value));
+        match value {
+            Value::Object(of) => {
+                for (name, value) in of {
+                    members.entry(name).or_default().push(value);
+                }
+            }
+            Value::Array(of) => items.extend(of),
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        }
+    }
+    let members = members.into_iter();
+    let members: Map<String, Value> = members
+        .map(|(name, values)| (name.to_owned(), described(&values)))
+        .collect();
+    let items = if items.is_empty() {
+        Value::Bool(true)
+    } else {
+        described(&items)
+    };
+    json!({ "type": types, "properties": members, "items": items })
+}
+
+/// Findings for item steps. A finding shared by all items is reported once. Any other finding lists the affected
+/// items.
+#[derive(Default)]
+pub(super) struct ByItem<'a>(BTreeMap<(&'a StepId, Finding), Vec<usize>>);
+
+impl<'a> ByItem<'a> {
+    pub(super) fn add(&mut self, item: &'a ListItem, check: impl FnOnce(&mut Findings)) {
+        let mut found = Findings::default();
+        check(&mut found);
+        for found in found.into_sorted() {
+            let indexes = self.0.entry((&item.list, found)).or_default();
+            indexes.push(item.index);
+        }
+    }
+
+    pub(super) fn tell(self, steps: &[DraftStep], findings: &mut Findings) {
+        let count = |list: &StepId| {
+            let items = steps.iter().filter_map(|step| step.item.as_ref());
+            items.filter(|item| item.list == *list).count()
+        };
+        for (
+            (
+                list,
+                Finding {
+                    path,
+                    code,
+                    message,
+                },
+            ),
+            indexes,
+        ) in self.0
+        {
+            let message = if indexes.len() == count(list) {
+                message
+            } else {
+                let named = indexes.iter().take(NAMED_MAX);
+                let named: Vec<String> = named.map(|index| format!("`{list}-{index}`")).collect();
+                let more = match indexes.len().saturating_sub(NAMED_MAX) {
+                    0 => String::new(),
+                    more => format!(" and {more} more"),
+                };
+                format!("{message} (in {}{more})", named.join(", "))
+            };
+            findings.add(path, &code, message);
+        }
+    }
+}

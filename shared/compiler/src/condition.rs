@@ -1,0 +1,87 @@
+//! Step conditions, written in the Common Expression Language (CEL): `steps.order.output.amount > 100.0`.
+//!
+//! A condition can read `steps.<id>.output`, `params.<name>` in a playbook, and `item` in a `forEach` step. It is
+//! checked when the plan is compiled and evaluated when its step is ready.
+//!
+//! The `cel` crate is used only for parsing. Replay must always reach the same result, but that crate's results
+//! change between versions and it has no cost limit.
+//!
+//! * [`syntax`]: the supported subset of CEL
+//! * [`check`]: checks that all referenced fields exist and that the result can be a boolean
+//! * [`evaluation`]: the evaluator
+//! * `value`, `numbers`: runtime values and arithmetic
+//!
+//! Regular expressions, timestamps and user-defined functions are deliberately unsupported.
+
+pub mod check;
+mod evaluation;
+mod numbers;
+mod syntax;
+mod value;
+
+use std::{cell::RefCell, collections::HashMap, rc::Rc};
+
+use contracts::{ids::StepId, plan::Condition};
+
+pub use self::syntax::{Malformed, Parsed};
+use crate::{binding::Given, rules::Rules};
+
+/// The evaluator version. It is incremented when a condition would evaluate differently on the same outputs, and
+/// older versions are kept for the plans that specify them. Version 1 treats a JSON number without a fractional
+/// part as an integer, so `30.0 / 100.0` is 0 if both operands come from outputs.
+pub const ENGINE: u32 = 2;
+
+/// Maximum length of a condition, in bytes. Longer logic belongs in a separate step.
+pub const LENGTH_MAX: usize = 1000;
+
+/// Capacity of the parse cache. A waiting step's condition is needed every time the step is checked.
+const PARSED_MAX: usize = 256;
+
+thread_local! {
+    /// Parsed conditions, keyed by source text. Parsing depends only on the text, so the cache cannot affect a
+    /// decision.
+    static PARSED: RefCell<HashMap<String, Rc<Parsed>>> = RefCell::default();
+}
+
+pub fn parse(text: &str) -> Result<Rc<Parsed>, Malformed> {
+    if let Some(parsed) = PARSED.with_borrow(|kept| kept.get(text).cloned()) {
+        return Ok(parsed);
+    }
+    let parsed = Rc::new(Parsed::of(text)?);
+    PARSED.with_borrow_mut(|kept| {
+        if kept.len() >= PARSED_MAX {
+            kept.clear();
+        }
+        kept.insert(text.to_owned(), Rc::clone(&parsed));
+    });
+    Ok(parsed)
+}
+
+/// Evaluates a condition, or returns an error message. All steps that it reads must have completed.
+pub fn holds<'a>(
+    condition: &Condition,
+    given: impl Fn(&StepId) -> Option<Given<'a>>,
+) -> Result<bool, String> {
+    holds_by(Rules::NEWEST, condition, given)
+}
+
+/// Like [`holds`], under the given rules.
+pub fn holds_by<'a>(
+    rules: Rules,
+    condition: &Condition,
+    given: impl Fn(&StepId) -> Option<Given<'a>>,
+) -> Result<bool, String> {
+    if !(1..=ENGINE).contains(&condition.engine) {
+        let engine = condition.engine;
+        return Err(format!(
+            "condition engine {engine} is not supported by this release"
+        ));
+    }
+    let parsed = parse(&condition.cel).map_err(|error| error.to_string())?;
+    evaluation::holds(
+        &parsed.expression,
+        condition,
+        rules.exact_conditions(),
+        given,
+    )
+}

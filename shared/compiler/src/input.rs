@@ -1,0 +1,110 @@
+//! Reads JSON input, and reports each error with its path.
+
+use contracts::{
+    canonical::reading::{
+        Reader, Unreadable,
+        places::{Fault, Kind},
+    },
+    plan::Finding,
+    problem::{Code, Problem},
+};
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+use serde_path_to_error::{Path, Segment};
+
+use crate::schema::{
+    self,
+    findings::{FINDINGS_MAX, INVALID_VALUE, faults, finding},
+};
+
+/// Parses a JSON object that is not an operation input, such as a token. Decimals are rounded to doubles.
+pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, Problem> {
+    object(read(Reader::FOREIGN, bytes)?)
+}
+
+pub fn object(value: Value) -> Result<Map<String, Value>, Problem> {
+    match value {
+        Value::Object(members) => Ok(members),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
+            Err(Problem::of(Code::InvalidJson))
+        }
+    }
+}
+
+pub fn read(reader: Reader, bytes: &[u8]) -> Result<Value, Problem> {
+    reader.value(bytes).map_err(unreadable)
+}
+
+pub fn unreadable(refused: Unreadable) -> Problem {
+    match refused {
+        Unreadable::NotJson { .. } => Problem::new(Code::InvalidJson, refused.to_string()),
+        Unreadable::TooDeep(_) => Problem::new(Code::TooDeep, refused.to_string()),
+        Unreadable::TooMany(_) => Problem::new(Code::BodyTooLarge, refused.to_string()),
+        Unreadable::Faulty(faults) => faulty(&faults),
+    }
+}
+
+pub fn faulty(faults: &[Fault]) -> Problem {
+    let findings = faults.iter().map(|fault| {
+        let Finding {
+            path,
+            code,
+            message,
+        } = fault.into();
+        finding(path, &code, message)
+    });
+    let findings = findings.collect();
+    let is_twice = |fault: &Fault| matches!(fault.kind, Kind::Twice { .. });
+    if faults.iter().any(is_twice) {
+        Problem::new(Code::InvalidJson, "the JSON contains a duplicate field")
+            .with_findings(findings)
+    } else {
+        invalid(findings)
+    }
+}
+
+pub const DUPLICATE_MEMBER: &str = "DUPLICATE_MEMBER";
+
+/// Parses a value that is not an operation input, or reports all of its schema violations.
+pub fn fitting<T: DeserializeOwned>(schema: &Value, input: &Value) -> Result<T, Vec<Finding>> {
+    let findings = faults(schema, input);
+    if !findings.is_empty() {
+        return Err(findings);
+    }
+    serde_path_to_error::deserialize(input).map_err(|error| {
+        let message = error.inner().to_string();
+        vec![finding(pointer(error.path()), INVALID_VALUE, message)]
+    })
+}
+
+/// Builds an `INVALID_INPUT` problem from the findings.
+pub fn invalid(mut findings: Vec<Finding>) -> Problem {
+    let detail = match findings.as_slice() {
+        [one] if one.path.is_empty() => one.message.clone(),
+        [one] => format!("`{}`: {}", one.path, one.message),
+        several if several.len() > FINDINGS_MAX => {
+            format!(
+                "more than {FINDINGS_MAX} validation errors; see the findings for the first of them"
+            )
+        }
+        several => format!(
+            "{} validation errors; see the findings for details",
+            several.len()
+        ),
+    };
+    findings.truncate(FINDINGS_MAX);
+    Problem::new(Code::InvalidInput, detail).with_findings(findings)
+}
+
+pub fn one_finding(path: &str, code: &str, message: String) -> Problem {
+    invalid(vec![finding(path.to_owned(), code, message)])
+}
+
+pub fn pointer(path: &Path) -> String {
+    path.iter()
+        .fold(String::new(), |pointer, segment| match segment {
+            Segment::Seq { index } => schema::join(&pointer, &index.to_string()),
+            Segment::Map { key } | Segment::Enum { variant: key } => schema::join(&pointer, key),
+            Segment::Unknown => pointer,
+        })
+}

@@ -1,0 +1,236 @@
+//! The versions of the decision rules, and all differences between them.
+//!
+//! Services always use the newest version. Replay uses the version recorded in each event, so that it reproduces
+//! the decisions of older releases.
+
+use contracts::{
+    canonical::{self, Digest},
+    events::RULES,
+    facts::{facts_digest, value_digest},
+    size::INPUT_BYTES_MAX,
+};
+use serde_json::Value;
+
+use crate::binding::Forms;
+
+/// The version of the rules that a decision follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Rules(u32);
+
+/// Number of events after which an execution's run is stopped: 10,000, about 40 per step of the largest plan. Every
+/// process that drives, evaluates or displays the execution reads all of them, and the broker delivers about 1,000
+/// at a time. The events that may still follow are bounded by the plan: a cancellation, the results of running
+/// steps, and later reports about them.
+const EVENTS_MAX: u64 = 10_000;
+
+/// Size limits for the values in an execution, in bytes.
+#[derive(Debug, Clone, Copy)]
+pub struct Sizes {
+    /// The inputs of one step as written in a draft, as JSON.
+    pub written: usize,
+    /// The inputs of all steps of a plan, as JSON. The plan is stored in one event.
+    pub plan: usize,
+    /// The outputs that are bound into the inputs of one step, as JSON. A draft may bind one output
+    /// a thousand times, and every copy is stored and sent.
+    pub bound: usize,
+    /// The memory for the inputs or the result of one step. Small values use up to 50 times their JSON size.
+    pub step_memory: usize,
+    /// The memory for the results and proposed inputs of a run. A process that drives, evaluates or displays the
+    /// execution keeps all of them in memory.
+    pub run_memory: usize,
+}
+
+const MIB: usize = 1024 * 1024;
+
+/// The first compiler version that marks the steps whose repetition requires confirmation.
+pub const COMPILER_THAT_ASKS: u32 = 2;
+
+impl Rules {
+    pub const NEWEST: Self = Self(RULES);
+
+    /// Returns `None` for a version that this build does not support.
+    pub const fn of(version: u32) -> Option<Self> {
+        if 1 <= version && version <= RULES {
+            Some(Self(version))
+        } else {
+            None
+        }
+    }
+
+    /// Returns the rules of a stored event. An unknown version comes from a newer release and maps to the newest
+    /// supported one.
+    pub fn recorded(version: u32) -> Self {
+        Self::of(version).unwrap_or(Self::NEWEST)
+    }
+
+    /// Returns the compiler version for these rules. If neither the manifest nor the draft sets `retry`, compiler 2
+    /// plans a single attempt for an external, money or irreversible effect. It also marks the steps whose
+    /// repetition requires confirmation.
+    pub const fn compiler(self) -> u32 {
+        if self.0 < 2 { 1 } else { 2 }
+    }
+
+    /// Rules 2 and later require confirmation before repeating an irreversible step with an unknown outcome.
+    pub const fn ask_before_repeat(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Rules 2 and later support string templates, `$literal` and defaults.
+    pub const fn forms(self) -> Forms {
+        if self.0 < 2 { Forms::First } else { Forms::All }
+    }
+
+    /// Rules 2 and later support the step fields `when` and `after`.
+    pub const fn conditions(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Rules 2 and later cap a manifest's retry policy at the limits for drafts.
+    pub const fn bound_installed_retries(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Rules 2 and later let a step wait for a missing worker. Rules 1 treat this like any other
+    /// failure.
+    pub const fn wait_for_workers(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Rules 2 and later count a reported success even if the step's call failed before the report was processed.
+    pub const fn keep_reports(self) -> bool {
+        self.0 >= 2
+    }
+
+    /// Rules 3 and later send large values in chunks. Under earlier rules, they must fit in one message.
+    pub const fn sizes(self) -> Sizes {
+        if self.0 < 3 {
+            Sizes {
+                written: MIB / 4,
+                plan: usize::MAX,
+                bound: MIB / 2,
+                step_memory: 16 * MIB,
+                run_memory: 64 * MIB,
+            }
+        } else {
+            Sizes {
+                written: INPUT_BYTES_MAX,
+                plan: 2 * INPUT_BYTES_MAX,
+                bound: INPUT_BYTES_MAX,
+                step_memory: 128 * MIB,
+                run_memory: 256 * MIB,
+            }
+        }
+    }
+
+    /// Rules 3 and later accept 64-bit integers in plans.
+    pub const fn canonical(self) -> canonical::Version {
+        canonical::Version::of_rules(self.0)
+    }
+
+    /// Returns the inputs digest that verdicts and votes are bound to.
+    pub fn inputs_digest(self, inputs: &Value) -> Digest {
+        match self.canonical() {
+            canonical::Version::SafeIntegers => facts_digest(inputs),
+            canonical::Version::Lossless => value_digest(inputs),
+        }
+    }
+
+    /// Rules 3 and later fail a condition that would have to round a number.
+    pub const fn exact_conditions(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later treat fields that start with `$` in outputs and corrections as data, except for `$secret`.
+    pub const fn dollar_fields_are_data(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later keep an output that violates its schema, if the worker requests it.
+    pub const fn keep_invalid_outputs(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later evaluate an old version of an action at least as strictly as the current one.
+    pub const fn inherit_raised_effects(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later apply a hold on a skill to the parts that it was split into.
+    pub const fn hold_parts(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later require approval for the compensation of a corrected step.
+    pub const fn ask_before_undoing_corrected(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later require approval for any compensation while another write has an unknown outcome.
+    pub const fn ask_before_undoing_beside_unknown(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later require approval for a corrected step if its earlier inputs did.
+    pub const fn keep_approval_after_correction(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later do not reopen a step that feeds a write with an unknown outcome.
+    pub const fn keep_inputs_while_unknown(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later reject a correction that misspells a field, even if the schema accepts any field.
+    pub const fn reject_misspelt_corrections(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later hide an input from policy if another field has almost the same name.
+    pub const fn distrust_similar_fields(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later release the budgets that a failed run reserved for steps that it never sent.
+    pub const fn release_unused_budgets(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later count a step in `autonomous` budgets whenever policy requires no approval for it.
+    pub const fn count_automatic_verdicts(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later treat everyone who wrote a step's inputs as its requester.
+    pub const fn separate_authors(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later accept resolutions during a rollback, and retries of unfinished compensations.
+    pub const fn finish_rollbacks(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later add up the current amounts of all effects in a plan's total.
+    pub const fn sum_current_amounts(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Rules 3 and later reject a signal that no step waits for.
+    pub const fn reject_unawaited_signals(self) -> bool {
+        self.0 >= 3
+    }
+
+    /// Returns the evaluator version that new plans record for their conditions.
+    pub const fn condition_engine(self) -> u32 {
+        if self.0 < 3 {
+            1
+        } else {
+            crate::condition::ENGINE
+        }
+    }
+
+    /// Rules 2 and later stop a run once its execution has this many events.
+    pub const fn events_max(self) -> u64 {
+        if self.0 < 2 { u64::MAX } else { EVENTS_MAX }
+    }
+}

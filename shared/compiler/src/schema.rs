@@ -1,0 +1,347 @@
+//! JSON Schema support for skill inputs, outputs and parameters. Schemas must be self-contained: every reference
+//! must resolve within the same schema.
+//!
+//! * `cost`: bounds the cost of validating an instance
+//! * `look_around`: bounds patterns that need backtracking
+//! * `references`: resolves a schema's references
+//! * [`findings`]: turns validation errors into readable messages
+
+mod cost;
+pub mod findings;
+mod look_around;
+pub mod misspelt;
+mod references;
+
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, HashMap},
+    rc::Rc,
+};
+
+use contracts::canonical::decimal;
+use jsonschema::{PatternOptions, Validator};
+use serde_json::Value;
+
+/// A schema violation at one location in an instance.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Fault {
+    /// JSON pointer into the instance.
+    pub path: String,
+    pub keyword: String,
+    pub message: String,
+}
+
+/// A schema that cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("invalid JSON Schema: {0}")]
+pub struct InvalidSchema(pub String);
+
+/// Maximum number of violations reported for one instance.
+const FAULTS_MAX: usize = 50;
+
+/// The memory charged per pattern if all patterns of its schema are small.
+pub const SMALL_PATTERN_BYTES: usize = 128 * 1024;
+
+/// Maximum sizes of a small and a large compiled pattern, in bytes. An email address pattern takes 30 KiB. A
+/// pattern for 60 Unicode letters takes 3 MiB and 30 ms.
+const PATTERN_BYTES: [usize; 2] = [SMALL_PATTERN_BYTES, 4 * 1024 * 1024];
+
+/// Limit on the compiled patterns of one schema, in bytes: 512 small ones, or 16 large ones. It bounds the memory
+/// of a validator.
+pub const PATTERNS_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// Returns the limit on the compiled patterns of all schemas in a manifest. It bounds the time to verify a
+/// manifest.
+pub const fn manifest_patterns_bytes_max(rules: u32) -> usize {
+    if rules < 3 {
+        PATTERNS_BYTES_MAX
+    } else {
+        8 * PATTERNS_BYTES_MAX
+    }
+}
+
+/// The accepted schema dialect. Replay uses the older dialect for older events, so that a rejected schema is
+/// rejected again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Spelling {
+    /// Rules 1: no lookaround in patterns, and only references that are pointers from the root.
+    Strict,
+    /// Rules 2 and later: also the forms that common schema generators produce.
+    #[default]
+    Usual,
+}
+
+impl Spelling {
+    pub const fn of_rules(rules: u32) -> Self {
+        if rules < 2 { Self::Strict } else { Self::Usual }
+    }
+}
+
+/// Checks that `schema` is valid and self-contained, and that its validation cost is bounded. A schema never
+/// depends on the network. `room` is the remaining memory for patterns, in bytes, and is reduced by this schema's
+/// patterns.
+pub fn check(schema: &Value, room: &mut usize) -> Result<(), InvalidSchema> {
+    check_spelt(Spelling::Usual, schema, room)
+}
+
+/// Like [`check`], but for the given dialect.
+pub fn check_spelt(
+    spelling: Spelling,
+    schema: &Value,
+    room: &mut usize,
+) -> Result<(), InvalidSchema> {
+    if !matches!(schema, Value::Object(_) | Value::Bool(_)) {
+        return Err(InvalidSchema("a JSON Schema must be an object".to_owned()));
+    }
+    let patterns = cost::patterns(schema, spelling).map_err(InvalidSchema)?;
+    let looks_around =
+        spelling == Spelling::Usual && look_around::are_bounded(schema).map_err(InvalidSchema)?;
+    let mut fault = "the manifest has too many patterns, or they are too large".to_owned();
+    for each in PATTERN_BYTES {
+        let Some(left) = room
+            .checked_sub(patterns * each)
+            .filter(|_| patterns * each <= PATTERNS_BYTES_MAX)
+        else {
+            break;
+        };
+        let compiled = match spelling {
+            Spelling::Strict => compile(schema, each),
+            Spelling::Usual if looks_around => {
+                compile_trying(schema, each, look_around::tries(schema))
+            }
+            Spelling::Usual => compile(&references::spelt(schema), each),
+        };
+        match compiled {
+            Ok(_) => {
+                *room = left;
+                return Ok(());
+            }
+            Err(InvalidSchema(why)) => fault = why,
+        }
+    }
+    Err(InvalidSchema(fault))
+}
+
+/// Compiles a schema whose patterns run in linear time. Publishers write the patterns and callers choose the input,
+/// so slower patterns would be a denial-of-service risk.
+fn compile(schema: &Value, pattern_bytes: usize) -> Result<Validator, InvalidSchema> {
+    jsonschema::options()
+        .with_pattern_options(PatternOptions::regex().size_limit(pattern_bytes))
+        .build(schema)
+        .map_err(|error| InvalidSchema(error.to_string().chars().take(300).collect()))
+}
+
+/// Compiles a schema whose patterns use lookaround. Matching backtracks at most `tries` times.
+fn compile_trying(
+    schema: &Value,
+    pattern_bytes: usize,
+    tries: usize,
+) -> Result<Validator, InvalidSchema> {
+    let patterns = PatternOptions::fancy_regex()
+        .size_limit(pattern_bytes)
+        .backtrack_limit(tries);
+    jsonschema::options()
+        .with_pattern_options(patterns)
+        .build(&references::spelt(schema))
+        .map_err(|error| InvalidSchema(error.to_string().chars().take(300).collect()))
+}
+
+/// Returns the schema violations in `instance`, sorted.
+pub fn faults(schema: &Value, instance: &Value) -> Result<Vec<Fault>, InvalidSchema> {
+    let instance = &*decimal::approximated(instance);
+    let validator = compiled(schema, instance)?;
+    let mut faults: Vec<Fault> = validator
+        .iter_errors(instance)
+        .take(FAULTS_MAX)
+        .map(|error| Fault {
+            path: error.instance_path().to_string(),
+            keyword: error.kind().keyword().to_owned(),
+            // Mask the instance, which may contain confidential data.
+            message: error.masked().to_string(),
+        })
+        .collect();
+    faults.sort();
+    Ok(faults)
+}
+
+/// Capacity of the compiled schema cache. In most installations this covers all actions in use.
+const COMPILED_MAX: usize = 256;
+
+thread_local! {
+    /// Compiled schemas, keyed by their JSON text. Compiling costs ten times as much as validating. The result
+    /// depends only on the text, so the cache cannot affect a decision.
+    static COMPILED: RefCell<HashMap<String, Compiled>> = RefCell::default();
+}
+
+/// A compiled schema.
+enum Compiled {
+    Linear(Rc<Validator>),
+    /// Validators, keyed by their backtracking limit.
+    Trying(BTreeMap<usize, Rc<Validator>>),
+}
+
+impl Compiled {
+    fn of(schema: &Value) -> Result<Self, InvalidSchema> {
+        if look_around::are_bounded(schema).map_err(InvalidSchema)? {
+            return Ok(Self::Trying(BTreeMap::new()));
+        }
+        let validator = compile(&references::spelt(schema), PATTERN_BYTES[1])?;
+        Ok(Self::Linear(Rc::new(validator)))
+    }
+
+    fn for_instance(
+        &mut self,
+        schema: &Value,
+        instance: &Value,
+    ) -> Result<Rc<Validator>, InvalidSchema> {
+        let kept = match self {
+            Self::Linear(validator) => return Ok(Rc::clone(validator)),
+            Self::Trying(kept) => kept,
+        };
+        let tries = look_around::tries(instance);
+        if let Some(validator) = kept.get(&tries) {
+            return Ok(Rc::clone(validator));
+        }
+        let validator = Rc::new(compile_trying(schema, PATTERN_BYTES[1], tries)?);
+        kept.insert(tries, Rc::clone(&validator));
+        Ok(validator)
+    }
+}
+
+fn compiled(schema: &Value, instance: &Value) -> Result<Rc<Validator>, InvalidSchema> {
+    let text = schema.to_string();
+    COMPILED.with_borrow_mut(|kept| {
+        if let Some(compiled) = kept.get_mut(&text) {
+            return compiled.for_instance(schema, instance);
+        }
+        let mut compiled = Compiled::of(schema)?;
+        let validator = compiled.for_instance(schema, instance)?;
+        if kept.len() >= COMPILED_MAX {
+            kept.clear();
+        }
+        kept.insert(text, compiled);
+        Ok(validator)
+    })
+}
+
+/// Returns the subschema for the value at `pointer`, as far as it can be determined from `properties`,
+/// `additionalProperties` and `items`.
+pub fn at<'a>(schema: &'a Value, pointer: &str) -> Described<'a> {
+    let mut schema = schema;
+    for token in tokens(pointer) {
+        match step(schema, &token) {
+            Described::As(next) => schema = next,
+            undescribed @ (Described::Open | Described::Absent) => return undescribed,
+        }
+    }
+    Described::As(schema)
+}
+
+/// What a schema specifies about a path in its instances.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum Described<'a> {
+    As(&'a Value),
+    /// The schema does not constrain the path.
+    Open,
+    /// The path cannot exist in a valid instance.
+    Absent,
+}
+
+fn step<'a>(schema: &'a Value, token: &str) -> Described<'a> {
+    let Value::Object(members) = schema else {
+        return Described::Open;
+    };
+    if let Some(found) = members.get("properties").and_then(|all| all.get(token)) {
+        return Described::As(found);
+    }
+    if token.bytes().all(|b| b.is_ascii_digit())
+        && let Some(items) = members.get("items")
+    {
+        return Described::As(items);
+    }
+    match members.get("additionalProperties") {
+        Some(Value::Bool(false)) => Described::Absent,
+        Some(schema @ Value::Object(_)) => Described::As(schema),
+        _ => scalar_or_open(schema),
+    }
+}
+
+fn scalar_or_open(schema: &Value) -> Described<'_> {
+    let types = types(schema);
+    let may_hold_members =
+        types.is_empty() || types.contains(&"object") || types.contains(&"array");
+    if may_hold_members {
+        Described::Open
+    } else {
+        Described::Absent
+    }
+}
+
+/// Returns the JSON types that a schema specifies, or an empty list if it specifies none.
+pub fn types(schema: &Value) -> Vec<&str> {
+    match schema.get("type") {
+        Some(Value::String(one)) => vec![one.as_str()],
+        Some(Value::Array(several)) => several.iter().filter_map(Value::as_str).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the JSON type of a value.
+pub fn type_of(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "boolean",
+        Value::Number(_) => "number",
+        Value::String(text) if decimal::digits(text).is_some() => "number",
+        Value::String(_) => "string",
+        Value::Array(_) => "array",
+        Value::Object(_) => "object",
+    }
+}
+
+/// Returns `value` with missing fields set to their `default` in `schema`. Only `properties` is followed.
+pub fn with_defaults(schema: &Value, value: &Value) -> Value {
+    let mut value = value.clone();
+    fill(schema, &mut value);
+    value
+}
+
+fn fill(schema: &Value, value: &mut Value) {
+    let properties = schema.get("properties").and_then(Value::as_object);
+    let (Some(properties), Value::Object(members)) = (properties, value) else {
+        return;
+    };
+    for (name, property) in properties {
+        if let (None, Some(default)) = (members.get(name), property.get("default")) {
+            members.insert(name.clone(), default.clone());
+        }
+        if let Some(member) = members.get_mut(name) {
+            fill(property, member);
+        }
+    }
+}
+
+/// Returns whether the producer's and the consumer's types overlap.
+pub fn may_fit(producer: &Value, consumer: &Value) -> bool {
+    let (from, to) = (types(producer), types(consumer));
+    from.is_empty()
+        || to.is_empty()
+        || from.iter().any(|kind| {
+            to.contains(kind)
+                || (*kind == "integer" && to.contains(&"number"))
+                || (*kind == "number" && to.contains(&"integer"))
+        })
+}
+
+/// Returns the unescaped tokens of a JSON pointer.
+pub fn tokens(pointer: &str) -> impl Iterator<Item = String> {
+    pointer
+        .split('/')
+        .skip(1)
+        .map(|token| token.replace("~1", "/").replace("~0", "~"))
+}
+
+/// Appends a token to a JSON pointer.
+pub fn join(pointer: &str, token: &str) -> String {
+    format!("{pointer}/{}", token.replace('~', "~0").replace('/', "~1"))
+}

@@ -1,0 +1,98 @@
+//! The built-in skills, and parsers for their inputs.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use contracts::{
+    canonical::{self, Digest},
+    ids::{Pin, SkillKey},
+};
+use serde_json::{Value, json};
+
+use super::{Builtin, EntryPoint, InstalledSkill};
+
+/// The maximum duration of a `core.wait` or `core.signal` step: 30 days.
+pub const WAIT_MS_MAX: u64 = 30 * 24 * 60 * 60 * 1000;
+
+/// Reads the duration of a `core.wait` from its inputs. A plan encodes `1000.0` and `1000` as the
+/// same bytes, so both mean the same duration.
+pub fn wait_ms(inputs: &Value) -> Option<u64> {
+    let canonical = canonical::Version::SafeIntegers
+        .to_bytes(inputs.get("ms")?)
+        .ok()?;
+    std::str::from_utf8(&canonical).ok()?.parse().ok()
+}
+
+/// Reads the timeout of a `core.signal` from its inputs. Defaults to the maximum.
+pub fn signal_ms(inputs: &Value) -> u64 {
+    let within = inputs.get("withinMs");
+    let ms = within.and_then(|ms| wait_ms(&json!({ "ms": ms })));
+    ms.unwrap_or(WAIT_MS_MAX)
+}
+
+/// Returns `core.echo`, `core.wait` and `core.signal`. They are compiled in, so they need no installation or
+/// trusted publisher.
+pub fn builtins() -> BTreeMap<SkillKey, Arc<InstalledSkill>> {
+    let echo = json!({ "actions": { "echo": {
+        "description": "answers with its input",
+        "input": { "type": "object" },
+        "output": { "type": "object" },
+        "effect": "read",
+        "risk": "low",
+    }}});
+    let wait = json!({ "actions": { "wait": {
+        "description": "completes after a time",
+        "input": {
+            "type": "object",
+            "properties": { "ms": { "type": "integer", "minimum": 0, "maximum": WAIT_MS_MAX } },
+            "required": ["ms"],
+            "additionalProperties": false,
+        },
+        "output": {
+            "type": "object",
+            "properties": { "waitedMs": { "type": "integer" } },
+            "required": ["waitedMs"],
+        },
+        "effect": "read",
+        "risk": "low",
+    }}});
+    let signal = json!({ "actions": { "wait": {
+        "description": "completes with a message from outside, also if that came before",
+        "input": {
+            "type": "object",
+            "properties": {
+                "name": { "type": "string", "pattern": "^[A-Za-z0-9._-]{1,64}$" },
+                "withinMs": { "type": "integer", "minimum": 1, "maximum": WAIT_MS_MAX },
+            },
+            "required": ["name"],
+            "additionalProperties": false,
+        },
+        "output": { "type": "object", "properties": { "data": {} }, "required": ["data"] },
+        "effect": "read",
+        "risk": "low",
+    }}});
+    [
+        ("core.echo", Builtin::Echo, echo),
+        ("core.signal", Builtin::Signal, signal),
+        ("core.wait", Builtin::Wait, wait),
+    ]
+    .into_iter()
+    .filter_map(|(key, builtin, metadata)| {
+        let digest = Digest::of_json(&json!({ "builtin": key, "metadata": metadata })).ok()?;
+        let skill = InstalledSkill {
+            pin: Pin {
+                key: key.parse().ok()?,
+                version: "1.0.0".parse().ok()?,
+                digest,
+            },
+            entry_point: EntryPoint::Builtin(builtin),
+            publisher: "core".to_owned(),
+            provenance: "builtin".to_owned(),
+            metadata: serde_json::from_value(metadata).ok()?,
+            enabled: true,
+            installed_at: None,
+            sequence: 0,
+        };
+        Some((skill.pin.key.clone(), Arc::new(skill)))
+    })
+    .collect()
+}
