@@ -6,7 +6,7 @@ use contracts::{
 };
 use tokio::time::Instant;
 
-use crate::{Journal, Unavailable, object::ObjectError, stored::Raw};
+use crate::{Aggregates, Unavailable, object::ObjectError, stored::Raw};
 
 /// The maximum number of events from one decision that can be stored in one commit.
 pub const TOGETHER_MAX: usize = 8;
@@ -53,7 +53,7 @@ pub(crate) fn is_over(until: Option<Instant>) -> bool {
 }
 
 /// Implements [`Journal::append_all`] with a separate append for each event.
-pub async fn one_by_one<J: Journal + ?Sized>(
+pub async fn one_by_one<J: Aggregates + ?Sized>(
     journal: &J,
     envelopes: &[Envelope],
     until: Option<Instant>,

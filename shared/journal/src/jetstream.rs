@@ -74,7 +74,7 @@ use tokio::time::Instant;
 
 use self::call::{CallError, patiently};
 use crate::{
-    Journal, Unavailable,
+    Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::{AppendAllError, AppendError},
     delivery::{ConsumerSpec, Deliveries},
     fault::Fault,
@@ -107,11 +107,7 @@ pub use self::{
 };
 
 #[async_trait]
-impl Journal for JetStreamJournal {
-    fn stream_count(&self) -> StreamCount {
-        self.count
-    }
-
+impl Connection for JetStreamJournal {
     fn epoch(&self) -> u64 {
         self.link.epoch()
     }
@@ -128,6 +124,25 @@ impl Journal for JetStreamJournal {
         self.find_fault().await
     }
 
+    async fn waiting(&self) -> Result<u64, Unavailable> {
+        self.pending().await
+    }
+
+    async fn presence(&self) -> BTreeMap<Service, Presence> {
+        self.presences().await
+    }
+
+    async fn close(&self) {
+        if let Some(groups) = &self.groups {
+            groups.close().await;
+        }
+        self.outside.close().await;
+        self.link.close().await;
+    }
+}
+
+#[async_trait]
+impl Aggregates for JetStreamJournal {
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError> {
         self.append_event(envelope).await
     }
@@ -172,12 +187,34 @@ impl Journal for JetStreamJournal {
         self.is_stored(aggregate).await
     }
 
-    async fn waiting(&self) -> Result<u64, Unavailable> {
-        self.pending().await
+    async fn spent(
+        &self,
+        workspace: &WorkspaceId,
+        ids: &[Digest],
+    ) -> Result<SpentTotals, Unavailable> {
+        self.read_totals(workspace, ids).await.map_err(|error| {
+            let refused = !error.is_transient();
+            Unavailable::new("read budget totals", error).refused(refused)
+        })
     }
 
-    async fn presence(&self) -> BTreeMap<Service, Presence> {
-        self.presences().await
+    fn stores_budgets(&self) -> bool {
+        self.stores_budgets
+    }
+
+    async fn latest(
+        &self,
+        aggregate: &AggregateId,
+        count: usize,
+    ) -> Result<Vec<Recorded>, LoadError> {
+        self.latest_of(aggregate, count).await
+    }
+}
+
+#[async_trait]
+impl Streams for JetStreamJournal {
+    fn stream_count(&self) -> StreamCount {
+        self.count
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
@@ -200,7 +237,10 @@ impl Journal for JetStreamJournal {
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable> {
         self.consume_durably(spec).await
     }
+}
 
+#[async_trait]
+impl Timers for JetStreamJournal {
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
         let doing = || format!("schedule timer `{}`", timer.key);
         let now = self.time.now(&self.link).await;
@@ -236,7 +276,10 @@ impl Journal for JetStreamJournal {
     ) -> Result<Vec<AggregateId>, Unavailable> {
         self.executions_with_timer(service, workspace, key).await
     }
+}
 
+#[async_trait]
+impl Objects for JetStreamJournal {
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
         self.put(bytes).await
     }
@@ -244,30 +287,10 @@ impl Journal for JetStreamJournal {
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
         self.get(digest).await
     }
+}
 
-    async fn spent(
-        &self,
-        workspace: &WorkspaceId,
-        ids: &[Digest],
-    ) -> Result<SpentTotals, Unavailable> {
-        self.read_totals(workspace, ids).await.map_err(|error| {
-            let refused = !error.is_transient();
-            Unavailable::new("read budget totals", error).refused(refused)
-        })
-    }
-
-    fn stores_budgets(&self) -> bool {
-        self.stores_budgets
-    }
-
-    async fn latest(
-        &self,
-        aggregate: &AggregateId,
-        count: usize,
-    ) -> Result<Vec<Recorded>, LoadError> {
-        self.latest_of(aggregate, count).await
-    }
-
+#[async_trait]
+impl Messaging for JetStreamJournal {
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {
         self.outside.request(request).await
     }
@@ -290,14 +313,6 @@ impl Journal for JetStreamJournal {
         // subscription is active and no later turn can be missed.
         self.ends_of(StreamId::Catalogue).await?;
         Ok(turns)
-    }
-
-    async fn close(&self) {
-        if let Some(groups) = &self.groups {
-            groups.close().await;
-        }
-        self.outside.close().await;
-        self.link.close().await;
     }
 }
 

@@ -69,11 +69,13 @@ use crate::{
 };
 
 /// The only interface for reading and writing the log. Services hold an `Arc<dyn Journal>`.
-#[async_trait]
-pub trait Journal: Send + Sync {
-    /// Returns the number of streams that executions are partitioned across.
-    fn stream_count(&self) -> StreamCount;
+pub trait Journal: Connection + Aggregates + Streams + Timers + Objects + Messaging {}
 
+impl<T: Connection + Aggregates + Streams + Timers + Objects + Messaging> Journal for T {}
+
+/// The state of the connection to the broker, and of the services behind it.
+#[async_trait]
+pub trait Connection: Send + Sync {
     /// Returns the connection epoch, which changes on every reconnection. If it has changed, a caller that caches
     /// the head of an aggregate must confirm the head before its next append.
     fn epoch(&self) -> u64;
@@ -89,6 +91,23 @@ pub trait Journal: Send + Sync {
         (!self.is_connected()).then_some(Fault::Unreachable)
     }
 
+    /// Returns the size of the backlog: events that start new work ([`delivery::Purpose::Drive`]) and have not yet
+    /// been delivered to any process. Events for a service that has never consumed are not counted.
+    async fn waiting(&self) -> Result<u64, Unavailable>;
+
+    /// Returns the status of each service without querying the services. Empty if the implementation does not
+    /// support this.
+    async fn presence(&self) -> BTreeMap<Service, Presence> {
+        BTreeMap::new()
+    }
+
+    /// Flushes buffered messages and closes the connection.
+    async fn close(&self);
+}
+
+/// Appends and loads the events of one aggregate.
+#[async_trait]
+pub trait Aggregates: Send + Sync {
     /// Stores the event if its aggregate has no event at this version. The append also succeeds if identical bytes
     /// are already stored, so a caller may retry until it gets a response.
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError>;
@@ -156,15 +175,27 @@ pub trait Journal: Send + Sync {
     /// when the broker cannot read its own data.
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable>;
 
-    /// Returns the size of the backlog: events that start new work ([`delivery::Purpose::Drive`]) and have not yet
-    /// been delivered to any process. Events for a service that has never consumed are not counted.
-    async fn waiting(&self) -> Result<u64, Unavailable>;
-
-    /// Returns the status of each service without querying the services. Empty if the implementation does not
-    /// support this.
-    async fn presence(&self) -> BTreeMap<Service, Presence> {
-        BTreeMap::new()
+    /// Reads the budget totals that an earlier release stored outside the log. Totals that were never stored, or
+    /// whose window has ended, are omitted.
+    async fn spent(
+        &self,
+        _workspace: &WorkspaceId,
+        _ids: &[Digest],
+    ) -> Result<SpentTotals, Unavailable> {
+        Ok(SpentTotals::new())
     }
+
+    /// Returns `false` if the streams were created by an earlier release and do not accept budget events yet.
+    fn stores_budgets(&self) -> bool {
+        true
+    }
+}
+
+/// Reads the log in stream order, across aggregates.
+#[async_trait]
+pub trait Streams: Send + Sync {
+    /// Returns the number of streams that executions are partitioned across.
+    fn stream_count(&self) -> StreamCount;
 
     /// Returns the last sequence of a stream, according to its leader.
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable>;
@@ -184,6 +215,15 @@ pub trait Journal: Send + Sync {
     /// Joins a durable consumer, creating it if it does not exist.
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable>;
 
+    /// Returns the streams of the log: the execution streams, followed by the catalog.
+    fn streams(&self) -> Vec<StreamId> {
+        self.stream_count().streams()
+    }
+}
+
+/// Durable timers.
+#[async_trait]
+pub trait Timers: Send + Sync {
     /// Schedules a timer, replacing any other with the same aggregate, key and service. A time in the past fires
     /// immediately. The timer is stored by the time this returns.
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable>;
@@ -196,28 +236,21 @@ pub trait Journal: Send + Sync {
         workspace: &WorkspaceId,
         key: &str,
     ) -> Result<Vec<AggregateId>, Unavailable>;
+}
 
+/// Stores payloads that are too large for an event.
+#[async_trait]
+pub trait Objects: Send + Sync {
     /// Stores bytes under their digest.
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError>;
 
     /// Reads and verifies the bytes with this digest.
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError>;
+}
 
-    /// Reads the budget totals that an earlier release stored outside the log. Totals that were never stored, or
-    /// whose window has ended, are omitted.
-    async fn spent(
-        &self,
-        _workspace: &WorkspaceId,
-        _ids: &[Digest],
-    ) -> Result<SpentTotals, Unavailable> {
-        Ok(SpentTotals::new())
-    }
-
-    /// Returns `false` if the streams were created by an earlier release and do not accept budget events yet.
-    fn stores_budgets(&self) -> bool {
-        true
-    }
-
+/// Messages that are not stored: calls to workers, and signals between replicas.
+#[async_trait]
+pub trait Messaging: Send + Sync {
     /// Sends a request to a process that serves the subject.
     async fn request(&self, request: Request) -> Result<Reply, RequestError>;
 
@@ -238,14 +271,6 @@ pub trait Journal: Send + Sync {
 
     /// Subscribes to future turn announcements. Every subscriber receives all of them.
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable>;
-
-    /// Flushes buffered messages and closes the connection.
-    async fn close(&self);
-
-    /// Returns the streams of the log: the execution streams, followed by the catalog.
-    fn streams(&self) -> Vec<StreamId> {
-        self.stream_count().streams()
-    }
 }
 
 /// The broker did not complete a request in time. It may still do so: an append that fails with this error may

@@ -25,7 +25,7 @@ use tokio::sync::Notify;
 use self::state::State;
 pub use self::state::Waking;
 use crate::{
-    Journal, Unavailable,
+    Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::{AppendError, claim, is_own},
     delivery::{ConsumerSpec, Deliveries},
     history::{
@@ -252,10 +252,8 @@ fn unanswered(subject: &str, why: &'static str) -> AppendError {
 }
 
 #[async_trait]
-impl Journal for MemoryJournal {
-    fn stream_count(&self) -> StreamCount {
-        self.count
-    }
+impl Connection for MemoryJournal {
+    async fn close(&self) {}
 
     fn epoch(&self) -> u64 {
         self.shared.lock().epoch
@@ -276,6 +274,14 @@ impl Journal for MemoryJournal {
         true
     }
 
+    async fn waiting(&self) -> Result<u64, Unavailable> {
+        let streams = self.stream_count().streams();
+        Ok(self.shared.lock().waiting(&streams))
+    }
+}
+
+#[async_trait]
+impl Aggregates for MemoryJournal {
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError> {
         // Give other writers a chance to reach the same point.
         tokio::task::yield_now().await;
@@ -381,10 +387,12 @@ impl Journal for MemoryJournal {
         let prefix = format!("{}.", aggregate.prefix());
         Ok(!self.shared.lock().beginning_with(&prefix).is_empty())
     }
+}
 
-    async fn waiting(&self) -> Result<u64, Unavailable> {
-        let streams = self.stream_count().streams();
-        Ok(self.shared.lock().waiting(&streams))
+#[async_trait]
+impl Streams for MemoryJournal {
+    fn stream_count(&self) -> StreamCount {
+        self.count
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
@@ -415,7 +423,10 @@ impl Journal for MemoryJournal {
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable> {
         Ok(self.take_part(spec))
     }
+}
 
+#[async_trait]
+impl Timers for MemoryJournal {
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
         self.shared.lock().arm(timer.clone());
         self.shared.changed();
@@ -431,7 +442,10 @@ impl Journal for MemoryJournal {
     ) -> Result<Vec<AggregateId>, Unavailable> {
         Ok(self.shared.lock().armed(service, workspace, key))
     }
+}
 
+#[async_trait]
+impl Objects for MemoryJournal {
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
         if bytes.len() > OBJECT_BYTES_MAX {
             return Err(ObjectError::TooLarge { bytes: bytes.len() });
@@ -446,7 +460,10 @@ impl Journal for MemoryJournal {
         let found = state.objects.get(digest).cloned();
         found.ok_or(ObjectError::Missing(*digest))
     }
+}
 
+#[async_trait]
+impl Messaging for MemoryJournal {
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {
         self.ask(request).await
     }
@@ -463,6 +480,4 @@ impl Journal for MemoryJournal {
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
         Ok(self.listen())
     }
-
-    async fn close(&self) {}
 }

@@ -13,8 +13,8 @@
 use std::path::Path;
 
 use contracts::position::{Positions, StreamId};
-use journal::{Journal as _, memory::MemoryJournal, stored::Entry, tail::Scope};
-use projector::database::write::{self};
+use journal::{Streams as _, memory::MemoryJournal, stored::Entry, tail::Scope};
+use projector::database::write;
 use sqlx::{ConnectOptions as _, Connection as _, sqlite::SqliteConnectOptions};
 
 use self::{

@@ -27,7 +27,7 @@ use contracts::{
     time::Timestamp,
 };
 use journal::{
-    Journal, Unavailable,
+    Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::{AppendAllError, AppendError, one_by_one},
     delivery::{ConsumerSpec, Deliveries, Message},
     history::{LoadError, Page, Read},
@@ -380,10 +380,8 @@ impl Line {
 }
 
 #[async_trait]
-impl Journal for Wire {
-    fn stream_count(&self) -> StreamCount {
-        self.memory.stream_count()
-    }
+impl Connection for Wire {
+    async fn close(&self) {}
 
     fn epoch(&self) -> u64 {
         self.memory.epoch()
@@ -397,6 +395,14 @@ impl Journal for Wire {
         !self.line.sea.is_out()
     }
 
+    /// Adds no latency, because the simulation never has an excessive backlog.
+    async fn waiting(&self) -> Result<u64, Unavailable> {
+        self.memory.waiting().await
+    }
+}
+
+#[async_trait]
+impl Aggregates for Wire {
     /// Returns true for odd seeds.
     fn gathers(&self) -> bool {
         self.line.sea.seed % 2 == 1
@@ -484,10 +490,12 @@ impl Journal for Wire {
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
         self.memory.exists(aggregate).await
     }
+}
 
-    /// Adds no latency, because the simulation never has an excessive backlog.
-    async fn waiting(&self) -> Result<u64, Unavailable> {
-        self.memory.waiting().await
+#[async_trait]
+impl Streams for Wire {
+    fn stream_count(&self) -> StreamCount {
+        self.memory.stream_count()
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
@@ -523,7 +531,10 @@ impl Journal for Wire {
         let deliveries = self.memory.consume(spec).await?;
         Ok(Box::new(Consumed::new(deliveries, self.line())))
     }
+}
 
+#[async_trait]
+impl Timers for Wire {
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
         let number = self.line.out(Call::Arm).await;
         self.line.reached("arm a timer")?;
@@ -548,7 +559,10 @@ impl Journal for Wire {
         self.line.back(Call::Other, number).await;
         armed
     }
+}
 
+#[async_trait]
+impl Objects for Wire {
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
         self.line.out(Call::Other).await;
         self.memory.put_object(bytes).await
@@ -558,7 +572,10 @@ impl Journal for Wire {
         self.line.out(Call::Other).await;
         self.memory.get_object(digest).await
     }
+}
 
+#[async_trait]
+impl Messaging for Wire {
     async fn request(&self, mut request: Request) -> Result<Reply, RequestError> {
         let at = self.line.sea.now();
         let number = self.line.out(Call::Dispatch).await;
@@ -605,6 +622,4 @@ impl Journal for Wire {
         let turns = self.memory.turns().await?;
         Ok(Box::new(Heard::new(turns, self.line())))
     }
-
-    async fn close(&self) {}
 }

@@ -11,7 +11,7 @@ use contracts::{
     ids::{ActionName, ExecutionId, SkillKey, SkillVersion, StepId},
 };
 use journal::{
-    Journal as _,
+    Messaging as _,
     memory::MemoryJournal,
     request::{Incoming, Reply, Requests},
 };

@@ -7,7 +7,7 @@ use contracts::{event::EventName, position::StreamId, subject::AggregateId, time
 use domain::execution::Execution;
 use futures::future::{join, join_all};
 use journal::{
-    Journal as _,
+    Streams as _,
     layout::StreamCount,
     memory::{MemoryJournal, Waking},
     stored::Raw,

@@ -19,7 +19,7 @@ use contracts::{
     registry::OperationName,
 };
 use journal::{
-    Journal as _,
+    Streams as _,
     jetstream::JetStreamJournal,
     stored::Entry,
     tail::{Scope, Tail},

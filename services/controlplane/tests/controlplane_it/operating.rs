@@ -10,7 +10,7 @@ use contracts::{
     time::Timestamp,
 };
 use journal::{
-    Journal as _,
+    Aggregates as _, Connection as _,
     jetstream::{ConnectOptions, JetStreamJournal},
     layout::StreamCount,
 };

@@ -1,6 +1,6 @@
 use contracts::{canonical::Digest, event::Event, position::StreamId, problem::Code};
 use host::clock::{Ambient as _, System};
-use journal::Journal as _;
+use journal::Streams as _;
 use serde_json::{Value, json};
 
 use crate::{

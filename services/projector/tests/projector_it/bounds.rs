@@ -10,7 +10,7 @@ use contracts::{
     subject::AggregateId,
     time::Timestamp,
 };
-use journal::{Journal as _, history::Read};
+use journal::{Aggregates as _, Streams as _, history::Read};
 use policy::shipped::default_bundle;
 use projector::{
     database::{

@@ -18,7 +18,7 @@ use contracts::{
 };
 use domain::record::progress::Progress;
 use journal::{
-    Journal, Unavailable,
+    Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::AppendError,
     delivery::{ConsumerSpec, Deliveries},
     history::{LoadError, PAGE_EVENTS_MAX, Page, Read},
@@ -97,11 +97,7 @@ async fn getting_a_record_does_not_read_its_history() {
 }
 
 #[async_trait]
-impl Journal for Counted {
-    async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError> {
-        self.journal.tail(after, scope).await
-    }
-
+impl Connection for Counted {
     fn epoch(&self) -> u64 {
         self.journal.epoch()
     }
@@ -110,14 +106,21 @@ impl Journal for Counted {
         self.journal.reconnected(epoch).await;
     }
 
-    fn stream_count(&self) -> StreamCount {
-        self.journal.stream_count()
-    }
-
     fn is_connected(&self) -> bool {
         self.journal.is_connected()
     }
 
+    async fn waiting(&self) -> Result<u64, Unavailable> {
+        self.journal.waiting().await
+    }
+
+    async fn close(&self) {
+        self.journal.close().await;
+    }
+}
+
+#[async_trait]
+impl Aggregates for Counted {
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError> {
         self.journal.append(envelope).await
     }
@@ -145,9 +148,16 @@ impl Journal for Counted {
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
         self.journal.exists(aggregate).await
     }
+}
 
-    async fn waiting(&self) -> Result<u64, Unavailable> {
-        self.journal.waiting().await
+#[async_trait]
+impl Streams for Counted {
+    async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError> {
+        self.journal.tail(after, scope).await
+    }
+
+    fn stream_count(&self) -> StreamCount {
+        self.journal.stream_count()
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
@@ -166,7 +176,10 @@ impl Journal for Counted {
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable> {
         self.journal.consume(spec).await
     }
+}
 
+#[async_trait]
+impl Timers for Counted {
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
         self.journal.arm(timer).await
     }
@@ -179,7 +192,10 @@ impl Journal for Counted {
     ) -> Result<Vec<AggregateId>, Unavailable> {
         self.journal.armed(service, workspace, key).await
     }
+}
 
+#[async_trait]
+impl Objects for Counted {
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
         self.journal.put_object(bytes).await
     }
@@ -187,7 +203,10 @@ impl Journal for Counted {
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
         self.journal.get_object(digest).await
     }
+}
 
+#[async_trait]
+impl Messaging for Counted {
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {
         self.journal.request(request).await
     }
@@ -202,10 +221,6 @@ impl Journal for Counted {
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
         self.journal.turns().await
-    }
-
-    async fn close(&self) {
-        self.journal.close().await;
     }
 }
 

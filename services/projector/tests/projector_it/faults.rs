@@ -14,7 +14,7 @@ use contracts::{
     record::{Cause, seal},
     subject::AggregateId,
 };
-use journal::{Journal as _, stored::Raw};
+use journal::{Aggregates as _, Streams as _, stored::Raw};
 use policy::shipped::default_bundle;
 use serde_json::Value;
 use sqlx::{Connection as _, SqliteConnection};

@@ -1,6 +1,6 @@
 //! `action.list`: the available actions, and whether a worker is connected for each.
 
-use journal::{Journal as _, permissions::LISTENERS_QUESTION, request::Reply};
+use journal::{Messaging as _, permissions::LISTENERS_QUESTION, request::Reply};
 use serde_json::{Value, json};
 
 use super::{

@@ -17,7 +17,7 @@ use super::{
     publish::{CONFLICTS, publish},
 };
 use crate::{
-    Journal as _, Unavailable,
+    Aggregates as _, Unavailable,
     append::{AppendAllError, AppendError, TOGETHER_MAX, claim, is_over, is_own},
     stored::Raw,
 };

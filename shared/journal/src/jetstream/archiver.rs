@@ -21,7 +21,7 @@ use super::{
     pushed::Pushed,
 };
 use crate::{
-    Journal as _, Unavailable,
+    Connection as _, Streams as _, Unavailable,
     archive::{
         ArchiveError, CROWDED, Due, LiveWindow, Purged, Window,
         seal::{Seal, digest},

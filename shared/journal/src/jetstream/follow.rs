@@ -28,7 +28,7 @@ use super::{
     pushed::{Arrived, Control, Push, Pushed},
 };
 use crate::{
-    Journal as _, Unavailable,
+    Streams as _, Unavailable,
     layout::event_filter,
     stored::Entry,
     tail::{Scope, Tail, TailError},

@@ -21,7 +21,7 @@ use super::{
     settings,
 };
 use crate::{
-    Journal as _, Unavailable,
+    Connection as _, Streams as _, Unavailable,
     delivery::{ConsumerSpec, Deliveries, Purpose, name},
     inbox::{Refusal, inbox_filter, is_valid_header, refused_filter},
     layout::{self, REFUSED},

@@ -14,7 +14,7 @@ use super::{
     state::{Key, State},
 };
 use crate::{
-    Journal as _, Unavailable,
+    Streams as _, Unavailable,
     delivery::{Acknowledge, ConsumerSpec, Deliveries, Delivery, Unanswered},
     layout::StreamCount,
     stored::{Entry, Raw},

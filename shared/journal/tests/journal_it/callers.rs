@@ -8,7 +8,7 @@ use bytes::Bytes;
 use contracts::event::EventName;
 use futures::StreamExt as _;
 use journal::{
-    Journal,
+    Messaging as _, Streams as _,
     delivery::Message,
     jetstream::{ConnectError, ConnectOptions, Inbox, InstallOptions, install},
     permissions::{ACROSS_ACCOUNTS, CALLER_INBOX_PREFIX, caller_name},

@@ -2,7 +2,7 @@
 
 use contracts::{event::Service, position::Positions};
 use journal::{
-    Journal as _, chain,
+    Streams as _, chain,
     delivery::{ConsumerSpec, on_executions, wakes},
     jetstream::install,
     permissions::{self, OPERATOR, Permissions, inbox_prefix},

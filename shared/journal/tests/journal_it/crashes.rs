@@ -14,7 +14,7 @@ use contracts::{
 };
 use futures::future::join_all;
 use journal::{
-    Journal,
+    Aggregates as _, Connection as _, Journal, Streams as _,
     append::AppendError,
     delivery::{ConsumerSpec, Message, Purpose},
     history::Read,

@@ -14,7 +14,7 @@ use contracts::{
 };
 use futures::{StreamExt as _, future::join_all};
 use journal::{
-    Journal,
+    Aggregates as _, Journal,
     append::AppendError,
     broker::Durability,
     history::Read,

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use contracts::position::StreamId;
 use journal::{
-    Journal,
+    Connection as _, Messaging as _, Streams as _,
     jetstream::{ConnectOptions, JetStreamJournal},
     permissions::inbox_prefix,
     request::{Reply, Request, RequestError, skill_subject},

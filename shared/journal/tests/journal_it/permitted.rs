@@ -13,7 +13,7 @@ use contracts::{
 };
 use futures::StreamExt as _;
 use journal::{
-    Journal,
+    Aggregates as _, Connection as _, Messaging as _, Streams as _, Timers as _,
     append::AppendError,
     archive::Purged,
     broker::{Durability, ServerConfig, User},

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use journal::{
-    Journal as _,
+    Aggregates as _,
     jetstream::{
         ConnectError, ConnectOptions, InstallOptions, Installed, JetStreamJournal, install,
     },

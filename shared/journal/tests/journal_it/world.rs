@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use contracts::{position::StreamId, time::Timestamp};
 use journal::{
-    Journal,
+    Journal, Streams as _,
     archive::{Due, LiveWindow, Purged, WindowSize},
     broker::Durability,
     jetstream::{Archiver, ConnectOptions, InstallOptions, JetStreamJournal, install},

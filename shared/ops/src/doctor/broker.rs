@@ -6,7 +6,7 @@ use client::failure::Failure;
 use edge::config::archive;
 use host::clock::{Ambient as _, System};
 use journal::{
-    Journal as _, chain,
+    Connection as _, chain,
     jetstream::{ConnectError, Described, JetStreamJournal, Visit},
     layout::StreamCount,
     permissions::OPERATOR,

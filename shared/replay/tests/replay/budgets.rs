@@ -4,7 +4,7 @@ use contracts::{
     canonical::Digest, event::Event, limit::Tally, position::StreamId, time::Timestamp,
 };
 use domain::budget::{self, Budget, Label};
-use journal::Journal as _;
+use journal::Streams as _;
 use replay::report::What;
 use serde_json::{Value, json};
 

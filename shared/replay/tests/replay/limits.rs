@@ -11,7 +11,7 @@ use contracts::{
 };
 use domain::execution::intake::{self, Ballot};
 use expect_test::{Expect, expect};
-use journal::{Journal as _, history::Read};
+use journal::{Aggregates as _, history::Read};
 use serde_json::{Value, json};
 
 use crate::{

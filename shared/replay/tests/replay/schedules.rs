@@ -15,7 +15,7 @@ use domain::{
     schedule::{self, Schedule, run},
 };
 use host::aggregate::Aggregate;
-use journal::Journal as _;
+use journal::Aggregates as _;
 
 use crate::{
     cases::echo_draft,

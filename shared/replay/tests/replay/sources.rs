@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use contracts::{event::EventName, position::StreamId, subject::AggregateId};
 use host::{clock::System, process::Host};
-use journal::{Journal as _, stored::Raw};
+use journal::{Streams as _, stored::Raw};
 use replay::{ReplayError, Report, Selection, Source, export::file::FileError, report::What};
 use tokio_util::sync::CancellationToken;
 

@@ -37,7 +37,7 @@ use domain::{
     skill::{self, Install, Skill},
 };
 use host::aggregate::{self, Aggregate};
-use journal::{Journal as _, layout::StreamCount, memory::MemoryJournal};
+use journal::{Aggregates as _, Streams as _, layout::StreamCount, memory::MemoryJournal};
 use serde_json::Value;
 use uuid::Uuid;
 

@@ -13,7 +13,7 @@ use contracts::{
     time::Timestamp,
 };
 use host::{clock::Ambient, process::Host};
-use journal::{Journal as _, chain, memory::MemoryJournal, stored::Entry, tail::TailError};
+use journal::{Streams as _, chain, memory::MemoryJournal, stored::Entry, tail::TailError};
 use projector::{
     database::{Database, Writer},
     feed::Feeds,

@@ -16,7 +16,7 @@ use contracts::{
     time::Timestamp,
 };
 use journal::{
-    Journal, Unavailable,
+    Aggregates, Connection, Messaging, Objects, Streams, Timers, Unavailable,
     append::AppendError,
     delivery::{ConsumerSpec, Deliveries},
     history::{LoadError, Page, Read},
@@ -128,26 +128,7 @@ impl Tail for Cut {
 }
 
 #[async_trait]
-impl Journal for Portions {
-    async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError> {
-        let mut known = after.clone();
-        let mut unread: BTreeMap<StreamId, VecDeque<Stored>> = BTreeMap::new();
-        for (position, stored_at, raw) in &self.stored {
-            if after.get(position.stream) < position.sequence {
-                known.advance(*position);
-                let unread = unread.entry(position.stream).or_default();
-                unread.push_back((*position, *stored_at, raw.clone()));
-            }
-        }
-        Ok(Box::new(Cut {
-            unread,
-            after: self.journal.tail(&known, scope).await?,
-            chance: self.chance.clone(),
-            epoch: self.epoch.clone(),
-            shutdown: self.shutdown.clone(),
-        }))
-    }
-
+impl Connection for Portions {
     fn epoch(&self) -> u64 {
         *self.epoch.borrow()
     }
@@ -158,14 +139,21 @@ impl Journal for Portions {
         let _ = now.wait_for(|now| *now != epoch).await;
     }
 
-    fn stream_count(&self) -> StreamCount {
-        self.journal.stream_count()
-    }
-
     fn is_connected(&self) -> bool {
         self.journal.is_connected()
     }
 
+    async fn waiting(&self) -> Result<u64, Unavailable> {
+        self.journal.waiting().await
+    }
+
+    async fn close(&self) {
+        self.journal.close().await;
+    }
+}
+
+#[async_trait]
+impl Aggregates for Portions {
     async fn append(&self, envelope: &Envelope) -> Result<Position, AppendError> {
         self.journal.append(envelope).await
     }
@@ -189,9 +177,31 @@ impl Journal for Portions {
     async fn exists(&self, aggregate: &AggregateId) -> Result<bool, Unavailable> {
         self.journal.exists(aggregate).await
     }
+}
 
-    async fn waiting(&self) -> Result<u64, Unavailable> {
-        self.journal.waiting().await
+#[async_trait]
+impl Streams for Portions {
+    async fn tail(&self, after: &Positions, scope: Scope) -> Result<Box<dyn Tail>, TailError> {
+        let mut known = after.clone();
+        let mut unread: BTreeMap<StreamId, VecDeque<Stored>> = BTreeMap::new();
+        for (position, stored_at, raw) in &self.stored {
+            if after.get(position.stream) < position.sequence {
+                known.advance(*position);
+                let unread = unread.entry(position.stream).or_default();
+                unread.push_back((*position, *stored_at, raw.clone()));
+            }
+        }
+        Ok(Box::new(Cut {
+            unread,
+            after: self.journal.tail(&known, scope).await?,
+            chance: self.chance.clone(),
+            epoch: self.epoch.clone(),
+            shutdown: self.shutdown.clone(),
+        }))
+    }
+
+    fn stream_count(&self) -> StreamCount {
+        self.journal.stream_count()
     }
 
     async fn last_sequence(&self, stream: StreamId) -> Result<u64, Unavailable> {
@@ -210,7 +220,10 @@ impl Journal for Portions {
     async fn consume(&self, spec: ConsumerSpec) -> Result<Box<dyn Deliveries>, Unavailable> {
         self.journal.consume(spec).await
     }
+}
 
+#[async_trait]
+impl Timers for Portions {
     async fn arm(&self, timer: &Timer) -> Result<(), Unavailable> {
         self.journal.arm(timer).await
     }
@@ -223,7 +236,10 @@ impl Journal for Portions {
     ) -> Result<Vec<AggregateId>, Unavailable> {
         self.journal.armed(service, workspace, key).await
     }
+}
 
+#[async_trait]
+impl Objects for Portions {
     async fn put_object(&self, bytes: Bytes) -> Result<Digest, ObjectError> {
         self.journal.put_object(bytes).await
     }
@@ -231,7 +247,10 @@ impl Journal for Portions {
     async fn get_object(&self, digest: &Digest) -> Result<Bytes, ObjectError> {
         self.journal.get_object(digest).await
     }
+}
 
+#[async_trait]
+impl Messaging for Portions {
     async fn request(&self, request: Request) -> Result<Reply, RequestError> {
         self.journal.request(request).await
     }
@@ -246,9 +265,5 @@ impl Journal for Portions {
 
     async fn turns(&self) -> Result<Box<dyn Turns>, Unavailable> {
         self.journal.turns().await
-    }
-
-    async fn close(&self) {
-        self.journal.close().await;
     }
 }
