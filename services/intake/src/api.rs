@@ -154,13 +154,17 @@ async fn command(
     mut input: Map<String, Value>,
 ) -> Result<Response, Problem> {
     call.principal.authorise(operation.entry(), &input)?;
-    if let Some((_, member)) = ACTORS.iter().find(|(of, _)| *of == operation) {
+    if let Some(field) = operation.entry().actor_field {
         // The reference contract requires this field. Default it to the caller, who rarely acts for someone else.
         let caller = call.actor().id.as_str();
         input
-            .entry(*member)
+            .entry(field)
             .or_insert_with(|| Value::String(caller.to_owned()));
     }
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the projector serves the queries"
+    )]
     match operation {
         OperationName::IntentSubmit => {
             let submitted =
@@ -234,39 +238,9 @@ async fn command(
         }
         OperationName::NoticeSet => done(notice::set(call, parse(operation, input)?).await),
         OperationName::NoticeTest => done(notice::test(call, parse(operation, input)?).await),
-        OperationName::ExecutionGet
-        | OperationName::ExecutionList
-        | OperationName::TraceGet
-        | OperationName::PolicyExplain
-        | OperationName::SkillList
-        | OperationName::SkillVerify
-        | OperationName::ApprovalList
-        | OperationName::IncidentList
-        | OperationName::HealthGet
-        | OperationName::ActionList
-        | OperationName::PolicyGet
-        | OperationName::PolicyList
-        | OperationName::PolicySimulate
-        | OperationName::NoticeList
-        | OperationName::HoldList
-        | OperationName::ScheduleList
-        | OperationName::EvidenceCheckpoint
-        | OperationName::EvidenceGet => Err(Problem::of(Code::NotFound)),
+        _ => Err(Problem::of(Code::NotFound)),
     }
 }
-
-/// The field that identifies the actor, for each operation whose input requires one.
-const ACTORS: [(OperationName, &str); 9] = [
-    (OperationName::ExecutionApprove, "approvedBy"),
-    (OperationName::ExecutionReject, "rejectedBy"),
-    (OperationName::ExecutionCancel, "cancelledBy"),
-    (OperationName::ExecutionPause, "pausedBy"),
-    (OperationName::ExecutionResume, "resumedBy"),
-    (OperationName::ExecutionRetry, "retriedBy"),
-    (OperationName::ExecutionAbort, "abortedBy"),
-    (OperationName::ExecutionShutdown, "shutdownBy"),
-    (OperationName::SkillDisable, "disabledBy"),
-];
 
 fn is_query(operation: OperationName) -> bool {
     operation.entry().kind == contracts::registry::Kind::Query

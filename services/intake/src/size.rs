@@ -11,27 +11,12 @@ use contracts::{
 use edge::http::body::{BYTES_MAX, VALUES_MAX};
 use serde_json::{Map, Value};
 
-/// Returns the path to the large values in an operation's request. `*` matches any array item.
-#[expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "other operations have the standard limits"
-)]
-const fn path(operation: OperationName) -> Option<&'static [&'static str]> {
-    match operation {
-        OperationName::IntentSubmit => Some(&["draft", "steps", "*", "with"]),
-        OperationName::ExecutionCorrect => Some(&["inputs"]),
-        OperationName::StepReport | OperationName::ExecutionResolve => Some(&["output"]),
-        OperationName::SkillInstall => Some(&["manifest"]),
-        _ => None,
-    }
-}
-
 /// Returns the reader for a request that may be large, or `None` if the standard limits apply.
 pub(crate) fn large_reader(operation: OperationName) -> Option<Reader> {
     if operation == OperationName::SkillInstall {
         return Some(Reader::DOCUMENT);
     }
-    path(operation).map(|_| Reader::LARGE_INPUT)
+    operation.entry().large_values.map(|_| Reader::LARGE_INPUT)
 }
 
 /// Applies the input size limit to step values, and the standard limits to everything else.
@@ -48,7 +33,7 @@ pub(crate) fn check(operation: OperationName, request: &Map<String, Value>) -> R
         has_bindings: operation == OperationName::IntentSubmit,
         ..Measure::default()
     };
-    measure.object(request, path(operation));
+    measure.object(request, operation.entry().large_values);
     let detail = if measure.largest > INPUT_BYTES_MAX && operation == OperationName::SkillInstall {
         format!(
             "the manifest is {} bytes, but the limit is {INPUT_BYTES_MAX}: split its actions across several skills",

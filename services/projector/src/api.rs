@@ -292,6 +292,7 @@ async fn answer(
             shown(asked, &$query(api, principal, input).await?)?
         }};
     }
+    #[expect(clippy::wildcard_enum_match_arm, reason = "intake serves the commands")]
     Ok(match name {
         OperationName::ExecutionGet => answered!(query::execution::get),
         OperationName::ExecutionList => answered!(query::execution::list),
@@ -311,38 +312,7 @@ async fn answer(
         OperationName::IncidentList => answered!(query::incident::list),
         OperationName::HealthGet => answered!(query::health::get),
         OperationName::ApprovalList => answered!(query::approval::list),
-        OperationName::IntentSubmit
-        | OperationName::PlanCompile
-        | OperationName::PlanVerify
-        | OperationName::ExecutionStart
-        | OperationName::ExecutionApprove
-        | OperationName::ExecutionReject
-        | OperationName::ExecutionCancel
-        | OperationName::ExecutionPause
-        | OperationName::ExecutionResume
-        | OperationName::ExecutionRetry
-        | OperationName::ExecutionCorrect
-        | OperationName::ExecutionSignal
-        | OperationName::ExecutionComment
-        | OperationName::ExecutionCallerReport
-        | OperationName::ExecutionResolve
-        | OperationName::ExecutionAbort
-        | OperationName::ExecutionShutdown
-        | OperationName::ExecutionCancelMany
-        | OperationName::ExecutionPauseMany
-        | OperationName::ExecutionResumeMany
-        | OperationName::ExecutionRetryMany
-        | OperationName::StepReport
-        | OperationName::SkillInstall
-        | OperationName::SkillDisable
-        | OperationName::IncidentResolve
-        | OperationName::PolicyActivate
-        | OperationName::HoldPlace
-        | OperationName::HoldLift
-        | OperationName::ScheduleCreate
-        | OperationName::ScheduleDisable
-        | OperationName::NoticeSet
-        | OperationName::NoticeTest => return Err(is_command(entry).into()),
+        _ => return Err(is_command(entry).into()),
     })
 }
 

@@ -39,7 +39,7 @@ pub fn document() -> Value {
         }
         paths.insert(format!("/v1/{}", name.short()), Value::Object(methods));
     }
-    for resource in &RESOURCES {
+    for resource in RESOURCES.iter() {
         let operation = resource.operation;
         let output = reference(&component(operation, "Output"));
         let (method, described) = match operation.entry().kind {
@@ -118,7 +118,7 @@ fn command(resource: &Resource, input: &Value, output: &Value) -> Value {
 
 fn headers(name: OperationName) -> Vec<Value> {
     let mut parameters = vec![traceparent(), tracestate()];
-    if name.takes_key() {
+    if name.entry().takes_key {
         parameters.push(json!({
             "name": "Idempotency-Key",
             "in": "header",

@@ -18,7 +18,10 @@ pub use self::{
     capabilities::{CAPABILITIES, Capability, Provided, Requirement, Surface},
     feeds::{FEED_ERRORS, Feed, FeedName, Parameter, Place},
     grant::{Grant, UnknownGrant},
-    operations::{COMMON_ERRORS, Kind, NOT_SERVED, NotServed, Operation, OperationName, Variation},
+    operations::{
+        COMMON_ERRORS, InputVisitor, Kind, NOT_SERVED, NotServed, Operation, OperationName,
+        Variation,
+    },
     resources::{RESOURCES, Resource},
     role::{Role, UnknownRole},
     schema::{event_key, event_schema, event_schema_id},

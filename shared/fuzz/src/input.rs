@@ -1,12 +1,6 @@
 //! Operation inputs, as JSON or as a query string.
 
-use contracts::{
-    operations::{
-        action, approval, evidence, execution, health, hold, incident, intent, many, notice, plan,
-        policy, schedule, skill, step, trace,
-    },
-    registry::{OperationName, routing},
-};
+use contracts::registry::{OperationName, routing};
 use edge::http::{body, input};
 use serde_json::{Map, Value};
 
@@ -66,63 +60,15 @@ fn parsed(
     operation: OperationName,
     sent: Map<String, Value>,
 ) -> Result<(), contracts::problem::Problem> {
-    macro_rules! each {
-        ($($name:ident: $input:ty,)+) => {
-            match operation {
-                $(OperationName::$name => input::parse::<$input>(operation.entry(), sent).map(drop),)+
-            }
-        };
+    struct Parse(OperationName, Map<String, Value>);
+
+    impl contracts::registry::InputVisitor for Parse {
+        type Output = Result<(), contracts::problem::Problem>;
+
+        fn visit<T: serde::de::DeserializeOwned>(self) -> Self::Output {
+            input::parse::<T>(self.0.entry(), self.1).map(drop)
+        }
     }
-    each! {
-        IntentSubmit: intent::SubmitInput,
-        PlanCompile: plan::CompileInput,
-        PlanVerify: plan::VerifyInput,
-        ExecutionStart: execution::StartInput,
-        ExecutionApprove: execution::ApproveInput,
-        ExecutionReject: execution::RejectInput,
-        ExecutionCancel: execution::CancelInput,
-        ExecutionPause: execution::PauseInput,
-        ExecutionResume: execution::ResumeInput,
-        ExecutionRetry: execution::RetryInput,
-        ExecutionCorrect: execution::CorrectInput,
-        ExecutionSignal: execution::SignalInput,
-        ExecutionComment: execution::CommentInput,
-        ExecutionCallerReport: execution::CallerReportInput,
-        ExecutionResolve: execution::ResolveInput,
-        ExecutionAbort: execution::AbortInput,
-        ExecutionShutdown: execution::ShutdownInput,
-        ExecutionCancelMany: many::ManyInput,
-        ExecutionPauseMany: many::ManyInput,
-        ExecutionResumeMany: many::ResumeManyInput,
-        ExecutionRetryMany: many::ManyInput,
-        StepReport: step::ReportInput,
-        SkillInstall: skill::InstallInput,
-        SkillDisable: skill::DisableInput,
-        ExecutionGet: execution::GetInput,
-        ExecutionList: execution::ListInput,
-        TraceGet: trace::GetInput,
-        PolicyExplain: policy::ExplainInput,
-        SkillList: skill::ListInput,
-        SkillVerify: skill::VerifyInput,
-        ApprovalList: approval::ListInput,
-        IncidentList: incident::ListInput,
-        IncidentResolve: incident::ResolveInput,
-        HealthGet: health::GetInput,
-        ActionList: action::ListInput,
-        PolicyActivate: policy::ActivateInput,
-        PolicyGet: policy::GetInput,
-        PolicyList: policy::ListInput,
-        PolicySimulate: policy::SimulateInput,
-        NoticeSet: notice::SetInput,
-        NoticeTest: notice::TestInput,
-        NoticeList: notice::ListInput,
-        HoldPlace: hold::PlaceInput,
-        HoldLift: hold::LiftInput,
-        HoldList: hold::ListInput,
-        ScheduleCreate: schedule::CreateInput,
-        ScheduleDisable: schedule::DisableInput,
-        ScheduleList: schedule::ListInput,
-        EvidenceCheckpoint: evidence::CheckpointInput,
-        EvidenceGet: evidence::GetInput,
-    }
+
+    operation.visit_input(Parse(operation, sent))
 }

@@ -139,7 +139,7 @@ fn request_headers(operation: OperationName) -> Vec<Header> {
         traceparent(),
         tracestate(),
     ];
-    if operation.takes_key() {
+    if operation.entry().takes_key {
         headers.push(sometimes(
             "Idempotency-Key",
             json!({ "type": "string", "minLength": 1, "maxLength": 255, "pattern": "^[ -~]+$" }),

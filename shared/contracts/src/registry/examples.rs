@@ -32,7 +32,7 @@ pub const SIGNATURE: &str =
 
 /// Returns an example input for the operation.
 pub fn input(name: OperationName) -> Map<String, Value> {
-    match written(name) {
+    match (name.entry().example)() {
         Value::Object(members) => members,
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) => {
             Map::new()
@@ -40,121 +40,14 @@ pub fn input(name: OperationName) -> Map<String, Value> {
     }
 }
 
-#[expect(clippy::too_many_lines, reason = "one table, a row per operation")]
-fn written(name: OperationName) -> Value {
-    let run = format!("{EXECUTION}:1");
-    match name {
-        OperationName::IntentSubmit => json!({
-            "workspaceId": WORKSPACE, "text": "Say hello", "draft": draft(), "start": "manual",
-        }),
-        OperationName::PlanCompile => json!({ "executionId": EXECUTION, "intentId": INTENT }),
-        OperationName::PlanVerify => json!({ "executionId": EXECUTION, "planId": PLAN }),
-        OperationName::ExecutionStart => json!({
-            "executionId": EXECUTION, "planId": PLAN, "mode": "assist",
-        }),
-        OperationName::ExecutionApprove => json!({
-            "executionId": EXECUTION, "stepId": "hello", "approvedBy": PERSON, "blockId": BLOCK,
-            "planHash": PLAN_HASH, "inputsDigest": INPUTS_DIGEST, "note": "as we agreed",
-        }),
-        OperationName::ExecutionReject => json!({
-            "executionId": EXECUTION, "stepId": "hello", "rejectedBy": PERSON, "blockId": BLOCK,
-            "reason": "not today",
-        }),
-        OperationName::ExecutionCancel => json!({
-            "executionId": EXECUTION, "cancelledBy": PERSON, "reason": "asked by mistake",
-        }),
-        OperationName::ExecutionPause => json!({
-            "runId": run, "pausedBy": PERSON, "reason": "while the shop is closed",
-        }),
-        OperationName::ExecutionResume => json!({ "runId": run, "resumedBy": PERSON }),
-        OperationName::ExecutionRetry => json!({
-            "runId": run, "retriedBy": PERSON, "reason": "there is more time now",
-        }),
-        OperationName::ExecutionCorrect => json!({
-            "executionId": EXECUTION, "stepId": "hello", "inputs": { "message": "good evening" },
-            "reason": "it is late",
-        }),
-        OperationName::ExecutionSignal => json!({
-            "executionId": EXECUTION, "name": "delivered", "data": { "door": 7 },
-        }),
-        OperationName::ExecutionComment => json!({
-            "executionId": EXECUTION, "text": "the guest is at the door",
-        }),
-        OperationName::ExecutionCallerReport => json!({
-            "executionId": EXECUTION, "state": "disconnected",
-        }),
-        OperationName::ExecutionResolve => json!({
-            "executionId": EXECUTION, "stepId": "hello", "resolution": "done",
-            "output": { "message": "hello" }, "reason": "it is in the guest book",
-        }),
-        OperationName::ExecutionAbort => json!({
-            "runId": run, "abortedBy": PERSON, "reason": "it would be too late",
-        }),
-        OperationName::ExecutionShutdown => json!({
-            "runId": run, "shutdownBy": PERSON, "reason": "over for today",
-        }),
-        OperationName::ExecutionCancelMany
-        | OperationName::ExecutionPauseMany
-        | OperationName::ExecutionRetryMany => json!({
-            "executionIds": [EXECUTION], "reason": "the shop is closed",
-        }),
-        OperationName::ExecutionResumeMany => json!({ "executionIds": [EXECUTION] }),
-        OperationName::StepReport => json!({
-            "executionId": EXECUTION, "stepId": "hello", "token": TOKEN, "outcome": "completed",
-            "output": { "message": "hello" },
-        }),
-        OperationName::SkillInstall | OperationName::SkillVerify => skill(),
-        OperationName::SkillDisable => json!({
-            "skillKey": "acme.notes", "disabledBy": PERSON, "reason": "it is replaced",
-        }),
-        OperationName::ExecutionGet | OperationName::PolicyExplain | OperationName::EvidenceGet => {
-            json!({ "executionId": EXECUTION })
-        }
-        OperationName::ExecutionList => json!({ "statuses": ["verified", "blocked"], "limit": 20 }),
-        OperationName::TraceGet => json!({ "executionId": EXECUTION, "includePayloads": true }),
-        OperationName::SkillList | OperationName::ScheduleList => {
-            json!({ "includeDisabled": true, "limit": 20 })
-        }
-        OperationName::ApprovalList | OperationName::PolicyList => json!({ "limit": 20 }),
-        OperationName::IncidentList => json!({ "status": "open", "limit": 20 }),
-        OperationName::IncidentResolve => json!({
-            "incidentId": INCIDENT, "reason": "the sender is repaired",
-        }),
-        OperationName::ActionList => json!({ "text": "refund", "limit": 20 }),
-        OperationName::PolicyActivate => json!({
-            "bundle": { "policies": { "reads.cedar": READS } }, "activatedBy": PERSON,
-        }),
-        OperationName::NoticeSet => json!({
-            "rules": [{ "on": ["approval.waits", "approval.expires"], "to": ["approvers"] }],
-        }),
-        OperationName::HoldPlace => json!({
-            "scope": HELD, "reason": "it asks for everything twice",
-        }),
-        OperationName::HoldLift => json!({ "scope": HELD, "perSecond": 10 }),
-        OperationName::ScheduleCreate => schedule(),
-        OperationName::ScheduleDisable => json!({
-            "scheduleId": "nightly-hello", "reason": "nobody is there at night",
-        }),
-        OperationName::NoticeTest => json!({ "destination": "approvers" }),
-        OperationName::PolicyGet
-        | OperationName::EvidenceCheckpoint
-        | OperationName::HealthGet
-        | OperationName::HoldList
-        | OperationName::NoticeList => json!({}),
-        OperationName::PolicySimulate => json!({
-            "bundle": { "policies": { "reads.cedar": READS } }, "limit": 20,
-        }),
-    }
-}
-
-fn skill() -> Value {
+pub(super) fn skill() -> Value {
     json!({
         "skillKey": "acme.notes", "version": "1.0.0", "artifactDigest": artifact(),
         "manifest": manifest(),
     })
 }
 
-fn schedule() -> Value {
+pub(super) fn schedule() -> Value {
     json!({
         "scheduleId": "nightly-hello", "cron": "30 2 * * MON-FRI", "timeZone": "Europe/Berlin",
         "text": "Say hello", "draft": draft(), "deadlineAfterMs": 3_600_000,
@@ -162,9 +55,9 @@ fn schedule() -> Value {
 }
 
 /// A hold scope that covers everything one client requests.
-const HELD: &str = "actor:nightly-import";
+pub(super) const HELD: &str = "actor:nightly-import";
 
-const READS: &str = "@id(\"reads-run-by-themselves\")\n@reason(\"reading changes nothing\")\n\
+pub(super) const READS: &str = "@id(\"reads-run-by-themselves\")\n@reason(\"reading changes nothing\")\n\
     permit (principal, action in Action::\"run\", resource)\n\
     when { resource.effect == Effect::\"read\" };\n";
 

@@ -7,6 +7,7 @@ mod errors;
 mod table;
 
 use schemars::Schema;
+use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use super::{
@@ -38,8 +39,24 @@ pub struct Operation {
     pub errors: &'static [Code],
     /// Events that any service appends as a result of the operation.
     pub emits: &'static [EventName],
+    /// A resource path that is served in addition to `/v1/<operation>`. Names in braces are input fields.
+    pub route: Option<&'static str>,
+    /// The input field that identifies the actor. It defaults to the caller.
+    pub actor_field: Option<&'static str>,
+    /// The path to the input values that may exceed the usual size limits. `*` matches every item of an array.
+    pub large_values: Option<&'static [&'static str]>,
+    /// Whether the operation accepts an idempotency key.
+    pub takes_key: bool,
+    pub(super) example: fn() -> Value,
     input: fn() -> Schema,
     output: fn() -> Schema,
+}
+
+/// A function that is generic over an operation's input type. See [`OperationName::visit_input`].
+pub trait InputVisitor {
+    type Output;
+
+    fn visit<T: DeserializeOwned>(self) -> Self::Output;
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,18 +121,6 @@ impl OperationName {
             .and_then(|rest| rest.strip_prefix('.'))
             .unwrap_or(key)
     }
-
-    /// Returns whether the operation deduplicates requests by `Idempotency-Key`.
-    pub const fn takes_key(self) -> bool {
-        matches!(
-            self,
-            Self::IntentSubmit
-                | Self::ExecutionCancelMany
-                | Self::ExecutionPauseMany
-                | Self::ExecutionResumeMany
-                | Self::ExecutionRetryMany
-        )
-    }
 }
 
 impl Operation {
@@ -140,6 +145,11 @@ impl Operation {
             idempotent: matches!(kind, Kind::Query),
             errors: &[],
             emits: &[],
+            route: None,
+            actor_field: None,
+            large_values: None,
+            takes_key: false,
+            example: || Value::Null,
             input,
             output,
         }

@@ -1,5 +1,7 @@
 //! REST-style resource paths, offered as an alternative to `/v1/<operation>`. They use the same handlers.
 
+use std::sync::LazyLock;
+
 use super::operations::OperationName;
 
 /// A resource path for an operation. Commands use `POST` and queries use `GET`.
@@ -29,80 +31,14 @@ impl Resource {
     }
 }
 
-const fn at(path: &'static str, operation: OperationName) -> Resource {
-    Resource { operation, path }
-}
-
-pub static RESOURCES: [Resource; 29] = [
-    at("/v1/intents", OperationName::IntentSubmit),
-    at("/v1/executions", OperationName::ExecutionList),
-    at("/v1/executions/{executionId}", OperationName::ExecutionGet),
-    at(
-        "/v1/executions/{executionId}/trace",
-        OperationName::TraceGet,
-    ),
-    at(
-        "/v1/executions/{executionId}/policy",
-        OperationName::PolicyExplain,
-    ),
-    at(
-        "/v1/executions/{executionId}/evidence",
-        OperationName::EvidenceGet,
-    ),
-    at(
-        "/v1/executions/{executionId}/start",
-        OperationName::ExecutionStart,
-    ),
-    at(
-        "/v1/executions/{executionId}/approve",
-        OperationName::ExecutionApprove,
-    ),
-    at(
-        "/v1/executions/{executionId}/reject",
-        OperationName::ExecutionReject,
-    ),
-    at(
-        "/v1/executions/{executionId}/cancel",
-        OperationName::ExecutionCancel,
-    ),
-    at(
-        "/v1/executions/{executionId}/steps/{stepId}/correct",
-        OperationName::ExecutionCorrect,
-    ),
-    at(
-        "/v1/executions/{executionId}/signal",
-        OperationName::ExecutionSignal,
-    ),
-    at(
-        "/v1/executions/{executionId}/comment",
-        OperationName::ExecutionComment,
-    ),
-    at(
-        "/v1/executions/{executionId}/steps/{stepId}/report",
-        OperationName::StepReport,
-    ),
-    at(
-        "/v1/executions/{executionId}/steps/{stepId}/resolve",
-        OperationName::ExecutionResolve,
-    ),
-    at("/v1/runs/{runId}/pause", OperationName::ExecutionPause),
-    at("/v1/runs/{runId}/resume", OperationName::ExecutionResume),
-    at("/v1/runs/{runId}/retry", OperationName::ExecutionRetry),
-    at("/v1/runs/{runId}/abort", OperationName::ExecutionAbort),
-    at(
-        "/v1/runs/{runId}/shutdown",
-        OperationName::ExecutionShutdown,
-    ),
-    at("/v1/approvals", OperationName::ApprovalList),
-    at("/v1/incidents", OperationName::IncidentList),
-    at(
-        "/v1/incidents/{incidentId}/resolve",
-        OperationName::IncidentResolve,
-    ),
-    at("/v1/health", OperationName::HealthGet),
-    at("/v1/skills", OperationName::SkillList),
-    at("/v1/actions", OperationName::ActionList),
-    at("/v1/checkpoint", OperationName::EvidenceCheckpoint),
-    at("/v1/policies", OperationName::PolicyList),
-    at("/v1/policies/{hash}", OperationName::PolicyGet),
-];
+/// The routes that the operations declare.
+pub static RESOURCES: LazyLock<Vec<Resource>> = LazyLock::new(|| {
+    let resource = |operation: OperationName| {
+        let path = operation.entry().route?;
+        Some(Resource { operation, path })
+    };
+    OperationName::ALL
+        .into_iter()
+        .filter_map(resource)
+        .collect()
+});

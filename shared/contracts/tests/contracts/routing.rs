@@ -83,7 +83,7 @@ fn a_request_is_routed_by_its_operation_and_then_by_its_method() {
     for path in ["/", "/v1", "/readyz", "/metrics", "/v10/intents"] {
         assert_eq!(by("GET", path), None, "{path}");
     }
-    for resource in &RESOURCES {
+    for resource in RESOURCES.iter() {
         let path = resource.path.replace("{executionId}", "7");
         let found = routing::resource(&path).unwrap();
         assert_eq!(found.path, resource.path);

@@ -1,8 +1,10 @@
-//! The table of operations. Each row specifies only the values that differ from [`Operation::of`].
+//! The single declaration of every operation: name, types, grant, route and example. A row lists only the
+//! fields that differ from [`Operation::of`].
 
 use schemars::Schema;
+use serde_json::json;
 
-use super::{Grant, Kind, Operation, Section, Variation, errors};
+use super::{Grant, InputVisitor, Kind, Operation, Section, Variation, errors};
 use crate::{
     event::EventName,
     operations::{
@@ -10,7 +12,13 @@ use crate::{
         policy, schedule, skill, step, trace,
     },
     problem::Code,
-    registry::schema,
+    registry::{
+        examples::{
+            self, BLOCK, EXECUTION, HELD, INCIDENT, INPUTS_DIGEST, INTENT, PERSON, PLAN, PLAN_HASH,
+            READS, TOKEN, WORKSPACE,
+        },
+        schema,
+    },
 };
 
 /// Declares operations with their names, keys, input and output types, and grants.
@@ -26,6 +34,11 @@ macro_rules! operations {
 
             pub fn parse(key: &str) -> Option<Self> {
                 match key { $($key => Some(Self::$name),)+ _ => None }
+            }
+
+            /// Calls `visitor` with the Rust type of the operation's input.
+            pub fn visit_input<V: InputVisitor>(self, visitor: V) -> V::Output {
+                match self { $(Self::$name => visitor.visit::<$input>(),)+ }
             }
 
             pub fn entry(self) -> &'static Operation {
@@ -74,6 +87,9 @@ const SKILL_REGISTRY: Option<&str> = Some("control-plane.skill-registry");
 operations! {
     IntentSubmit = "controlPlane.intent.submit", intent::SubmitInput => intent::SubmitOutput,
         command(Grant::IntentSubmit) {
+            route: Some("/v1/intents"),
+            large_values: Some(&["draft", "steps", "*", "with"]),
+            takes_key: true,
             capability: CORE,
             pii: &["text"],
             errors: &[
@@ -83,6 +99,9 @@ operations! {
                 Code::ExecutionCorrupt,
             ],
             emits: &[EventName::IntentReceived],
+            example: || json!({
+                "workspaceId": WORKSPACE, "text": "Say hello", "draft": examples::draft(), "start": "manual",
+            }),
         }
     PlanCompile = "controlPlane.plan.compile", plan::CompileInput => plan::CompileOutput,
         command(Grant::PlanCompile) {
@@ -99,6 +118,7 @@ operations! {
                 Code::OutcomePending,
             ],
             emits: &[EventName::PlanDrafted, EventName::PlanCompiled, EventName::PlanRejected],
+            example: || json!({ "executionId": EXECUTION, "intentId": INTENT }),
         }
     PlanVerify = "controlPlane.plan.verify", plan::VerifyInput => plan::VerifyOutput,
         command(Grant::PlanVerify) {
@@ -117,10 +137,12 @@ operations! {
                 EventName::PlanVerified,
                 EventName::PlanRejected,
             ],
+            example: || json!({ "executionId": EXECUTION, "planId": PLAN }),
         }
     ExecutionStart = "controlPlane.execution.start",
         execution::StartInput => execution::StartOutput,
         command(Grant::ExecutionStart) {
+            route: Some("/v1/executions/{executionId}/start"),
             capability: CORE,
             errors: &[
                 Code::ExecutionNotFound,
@@ -133,24 +155,41 @@ operations! {
                 Code::OutcomePending,
             ],
             emits: &[EventName::ExecutionStartRequested, EventName::ExecutionStarted],
+            example: || json!({
+                "executionId": EXECUTION, "planId": PLAN, "mode": "assist",
+            }),
         }
     ExecutionApprove = "controlPlane.execution.approve",
         execution::ApproveInput => execution::ApproveOutput,
         command(Grant::ExecutionApprove) {
+            route: Some("/v1/executions/{executionId}/approve"),
+            actor_field: Some("approvedBy"),
             capability: APPROVAL,
             errors: errors::APPROVE,
             emits: &[EventName::ExecutionApproved],
+            example: || json!({
+                "executionId": EXECUTION, "stepId": "hello", "approvedBy": PERSON, "blockId": BLOCK,
+                "planHash": PLAN_HASH, "inputsDigest": INPUTS_DIGEST, "note": "as we agreed",
+            }),
         }
     ExecutionReject = "controlPlane.execution.reject",
         execution::RejectInput => execution::RejectOutput,
         command(Grant::ExecutionApprove) {
+            route: Some("/v1/executions/{executionId}/reject"),
+            actor_field: Some("rejectedBy"),
             capability: APPROVAL,
             errors: errors::REJECT,
             emits: &[EventName::ExecutionRejected],
+            example: || json!({
+                "executionId": EXECUTION, "stepId": "hello", "rejectedBy": PERSON, "blockId": BLOCK,
+                "reason": "not today",
+            }),
         }
     ExecutionCancel = "controlPlane.execution.cancel",
         execution::CancelInput => execution::CancelOutput,
         command(Grant::ExecutionCancel) {
+            route: Some("/v1/executions/{executionId}/cancel"),
+            actor_field: Some("cancelledBy"),
             capability: CORE,
             errors: &[
                 Code::ExecutionNotFound,
@@ -159,24 +198,37 @@ operations! {
                 Code::ExecutionCorrupt,
             ],
             emits: &[EventName::CancelRequested],
+            example: || json!({
+                "executionId": EXECUTION, "cancelledBy": PERSON, "reason": "asked by mistake",
+            }),
         }
     ExecutionPause = "controlPlane.execution.pause",
         execution::PauseInput => execution::PauseOutput,
         command(Grant::ExecutionPause) {
+            route: Some("/v1/runs/{runId}/pause"),
+            actor_field: Some("pausedBy"),
             capability: CORE,
             errors: errors::PAUSE,
             emits: &[EventName::Paused],
+            example: || json!({
+                "runId": format!("{EXECUTION}:1"), "pausedBy": PERSON, "reason": "while the shop is closed",
+            }),
         }
     ExecutionResume = "controlPlane.execution.resume",
         execution::ResumeInput => execution::ResumeOutput,
         command(Grant::ExecutionPause) {
+            route: Some("/v1/runs/{runId}/resume"),
+            actor_field: Some("resumedBy"),
             capability: CORE,
             errors: errors::RESUME,
             emits: &[EventName::Resumed],
+            example: || json!({ "runId": format!("{EXECUTION}:1"), "resumedBy": PERSON }),
         }
     ExecutionRetry = "controlPlane.execution.retry",
         execution::RetryInput => execution::RetryOutput,
         command(Grant::ExecutionRetry) {
+            route: Some("/v1/runs/{runId}/retry"),
+            actor_field: Some("retriedBy"),
             capability: CORE,
             pii: &["inputs"],
             errors: &[
@@ -192,52 +244,81 @@ operations! {
                 EventName::StepCorrected,
                 EventName::RetryRequested,
             ],
+            example: || json!({
+                "runId": format!("{EXECUTION}:1"), "retriedBy": PERSON, "reason": "there is more time now",
+            }),
         }
     ExecutionAbort = "controlPlane.execution.abort",
         execution::AbortInput => execution::AbortOutput,
         command(Grant::ExecutionCancel) {
+            route: Some("/v1/runs/{runId}/abort"),
+            actor_field: Some("abortedBy"),
             capability: CORE,
             errors: errors::ABORT,
             emits: &[EventName::CancelRequested],
+            example: || json!({
+                "runId": format!("{EXECUTION}:1"), "abortedBy": PERSON, "reason": "it would be too late",
+            }),
         }
     ExecutionShutdown = "controlPlane.execution.shutdown",
         execution::ShutdownInput => execution::ShutdownOutput,
         command(Grant::ExecutionCancel) {
+            route: Some("/v1/runs/{runId}/shutdown"),
+            actor_field: Some("shutdownBy"),
             capability: CORE,
             errors: errors::ABORT,
             emits: &[EventName::CancelRequested],
+            example: || json!({
+                "runId": format!("{EXECUTION}:1"), "shutdownBy": PERSON, "reason": "over for today",
+            }),
         }
     ExecutionCancelMany = "controlPlane.execution.cancel.many",
         many::ManyInput => many::ManyOutput,
         command(Grant::ExecutionCancel) {
+            takes_key: true,
             section: Section::Ours,
             errors: errors::MANY,
             emits: &[EventName::CancelRequested],
+            example: || json!({
+                "executionIds": [EXECUTION], "reason": "the shop is closed",
+            }),
         }
     ExecutionPauseMany = "controlPlane.execution.pause.many",
         many::ManyInput => many::ManyOutput,
         command(Grant::ExecutionPause) {
+            takes_key: true,
             section: Section::Ours,
             errors: errors::MANY,
             emits: &[EventName::Paused],
+            example: || json!({
+                "executionIds": [EXECUTION], "reason": "the shop is closed",
+            }),
         }
     ExecutionResumeMany = "controlPlane.execution.resume.many",
         many::ResumeManyInput => many::ManyOutput,
         command(Grant::ExecutionPause) {
+            takes_key: true,
             section: Section::Ours,
             errors: errors::MANY,
             emits: &[EventName::Resumed],
+            example: || json!({ "executionIds": [EXECUTION] }),
         }
     ExecutionRetryMany = "controlPlane.execution.retry.many",
         many::ManyInput => many::ManyOutput,
         command(Grant::ExecutionRetry) {
+            takes_key: true,
             section: Section::Ours,
             errors: errors::MANY,
             emits: &[EventName::RetryRequested],
+            example: || json!({
+                "executionIds": [EXECUTION], "reason": "the shop is closed",
+            }),
         }
     ExecutionCorrect = "controlPlane.execution.correct",
         execution::CorrectInput => execution::CorrectOutput,
         command(Grant::ExecutionApprove) {
+            route: Some("/v1/executions/{executionId}/steps/{stepId}/correct"),
+            large_values: Some(&["inputs"]),
             section: Section::Ours,
             pii: &["inputs"],
             errors: &[
@@ -252,10 +333,15 @@ operations! {
                 Code::ExecutionCorrupt,
             ],
             emits: &[EventName::StepCorrected],
+            example: || json!({
+                "executionId": EXECUTION, "stepId": "hello", "inputs": { "message": "good evening" },
+                "reason": "it is late",
+            }),
         }
     ExecutionSignal = "controlPlane.execution.signal",
         execution::SignalInput => execution::SignalOutput,
         command(Grant::ExecutionSignal) {
+            route: Some("/v1/executions/{executionId}/signal"),
             section: Section::Ours,
             errors: &[
                 Code::ExecutionNotFound,
@@ -264,10 +350,14 @@ operations! {
                 Code::ExecutionCorrupt,
             ],
             emits: &[EventName::ExecutionSignalled],
+            example: || json!({
+                "executionId": EXECUTION, "name": "delivered", "data": { "door": 7 },
+            }),
         }
     ExecutionComment = "controlPlane.execution.comment",
         execution::CommentInput => execution::CommentOutput,
         command(Grant::ExecutionComment) {
+            route: Some("/v1/executions/{executionId}/comment"),
             section: Section::Ours,
             pii: &["text"],
             errors: &[
@@ -276,6 +366,9 @@ operations! {
                 Code::ExecutionCorrupt,
             ],
             emits: &[EventName::ExecutionCommented],
+            example: || json!({
+                "executionId": EXECUTION, "text": "the guest is at the door",
+            }),
         }
     ExecutionCallerReport = "controlPlane.execution.caller.report",
         execution::CallerReportInput => execution::CallerReportOutput,
@@ -283,10 +376,15 @@ operations! {
             section: Section::Ours,
             errors: &[Code::ExecutionNotFound, Code::ExecutionCorrupt],
             emits: &[EventName::CallerReported],
+            example: || json!({
+                "executionId": EXECUTION, "state": "disconnected",
+            }),
         }
     ExecutionResolve = "controlPlane.execution.resolve",
         execution::ResolveInput => execution::ResolveOutput,
         command(Grant::ExecutionResolve) {
+            route: Some("/v1/executions/{executionId}/steps/{stepId}/resolve"),
+            large_values: Some(&["output"]),
             section: Section::Ours,
             errors: &[
                 Code::ExecutionNotFound,
@@ -302,9 +400,15 @@ operations! {
                 Code::ExecutionCorrupt,
             ],
             emits: &[EventName::StepResolved, EventName::RetryRequested],
+            example: || json!({
+                "executionId": EXECUTION, "stepId": "hello", "resolution": "done",
+                "output": { "message": "hello" }, "reason": "it is in the guest book",
+            }),
         }
     StepReport = "controlPlane.execution.step.report", step::ReportInput => step::ReportOutput,
         command(Grant::StepReport) {
+            route: Some("/v1/executions/{executionId}/steps/{stepId}/report"),
+            large_values: Some(&["output"]),
             section: Section::Ours,
             errors: &[
                 Code::ExecutionNotFound,
@@ -317,9 +421,14 @@ operations! {
                 Code::ExecutionCorrupt,
             ],
             emits: &[EventName::StepReported],
+            example: || json!({
+                "executionId": EXECUTION, "stepId": "hello", "token": TOKEN, "outcome": "completed",
+                "output": { "message": "hello" },
+            }),
         }
     SkillInstall = "controlPlane.skill.install", skill::InstallInput => skill::InstallOutput,
         command(Grant::SkillInstall) {
+            large_values: Some(&["manifest"]),
             capability: SKILL_REGISTRY,
             errors: &[
                 Code::SignatureInvalid,
@@ -346,15 +455,21 @@ operations! {
                 EventName::SkillInstalled,
                 EventName::SkillRejected,
             ],
+            example: examples::skill,
         }
     SkillDisable = "controlPlane.skill.disable", skill::DisableInput => skill::DisableOutput,
         command(Grant::SkillDisable) {
+            actor_field: Some("disabledBy"),
             capability: SKILL_REGISTRY,
             errors: &[Code::SkillNotFound, Code::ActorMismatch],
             emits: &[EventName::SkillDisabled],
+            example: || json!({
+                "skillKey": "acme.notes", "disabledBy": PERSON, "reason": "it is replaced",
+            }),
         }
     ExecutionGet = "controlPlane.execution.get", execution::GetInput => execution::GetOutput,
         query(Grant::ExecutionRead) {
+            route: Some("/v1/executions/{executionId}"),
             capability: CORE,
             variations: &[Variation::NeededForOthers {
                 member: "includePayloads",
@@ -373,15 +488,19 @@ operations! {
                 Code::ExecutionCorrupt,
                 Code::PositionNotReached,
             ],
+            example: || json!({ "executionId": EXECUTION }),
         }
     ExecutionList = "controlPlane.execution.list", execution::ListInput => execution::ListOutput,
         query(Grant::ExecutionRead) {
+            route: Some("/v1/executions"),
             capability: CORE,
             output_pii: &["items/*/text"],
             errors: &[Code::PositionNotReached],
+            example: || json!({ "statuses": ["verified", "blocked"], "limit": 20 }),
         }
     TraceGet = "controlPlane.trace.get", trace::GetInput => trace::GetOutput,
         query(Grant::TraceRead) {
+            route: Some("/v1/executions/{executionId}/trace"),
             capability: AUDIT,
             variations: &[Variation::NeededForOthers {
                 member: "includePayloads",
@@ -393,9 +512,11 @@ operations! {
                 Code::ExecutionCorrupt,
                 Code::PositionNotReached,
             ],
+            example: || json!({ "executionId": EXECUTION, "includePayloads": true }),
         }
     PolicyExplain = "controlPlane.policy.explain", policy::ExplainInput => policy::ExplainOutput,
         query(Grant::PolicyRead) {
+            route: Some("/v1/executions/{executionId}/policy"),
             capability: AUDIT,
             errors: &[
                 Code::ExecutionNotFound,
@@ -404,18 +525,23 @@ operations! {
                 Code::ExecutionCorrupt,
                 Code::PositionNotReached,
             ],
+            example: || json!({ "executionId": EXECUTION }),
         }
     SkillList = "controlPlane.skill.list", skill::ListInput => skill::ListOutput,
         query(Grant::SkillRead) {
+            route: Some("/v1/skills"),
             capability: SKILL_REGISTRY,
             errors: &[Code::PositionNotReached],
+            example: || json!({ "includeDisabled": true, "limit": 20 }),
         }
     SkillVerify = "controlPlane.skill.verify", skill::VerifyInput => skill::VerifyOutput,
         query(Grant::SkillRead) {
             capability: SKILL_REGISTRY,
+            example: examples::skill,
         }
     ApprovalList = "controlPlane.approval.list", approval::ListInput => approval::ListOutput,
         query(Grant::ExecutionRead) {
+            route: Some("/v1/approvals"),
             section: Section::Ours,
             output_pii: &[
                 "items/*/text",
@@ -425,28 +551,39 @@ operations! {
                 "items/*/comments/*/text",
             ],
             errors: &[Code::PositionNotReached],
+            example: || json!({ "limit": 20 }),
         }
     IncidentList = "controlPlane.incident.list", incident::ListInput => incident::ListOutput,
         query(Grant::ExecutionRead) {
+            route: Some("/v1/incidents"),
             section: Section::Ours,
             errors: &[Code::PositionNotReached],
+            example: || json!({ "status": "open", "limit": 20 }),
         }
     IncidentResolve = "controlPlane.incident.resolve",
         incident::ResolveInput => incident::ResolveOutput,
         command(Grant::IncidentResolve) {
+            route: Some("/v1/incidents/{incidentId}/resolve"),
             section: Section::Ours,
             errors: &[Code::IncidentNotFound, Code::ActorMismatch],
             emits: &[EventName::IncidentResolved],
+            example: || json!({
+                "incidentId": INCIDENT, "reason": "the sender is repaired",
+            }),
         }
     HealthGet = "controlPlane.health.get", health::GetInput => health::GetOutput,
         query(Grant::HealthRead) {
+            route: Some("/v1/health"),
             section: Section::Ours,
             errors: &[Code::PositionNotReached],
+            example: || json!({}),
         }
     ActionList = "controlPlane.action.list", action::ListInput => action::ListOutput,
         query(Grant::SkillRead) {
+            route: Some("/v1/actions"),
             section: Section::Ours,
             errors: &[Code::PositionNotReached],
+            example: || json!({ "text": "refund", "limit": 20 }),
         }
     PolicyActivate = "controlPlane.policy.activate",
         policy::ActivateInput => policy::ActivateOutput,
@@ -458,53 +595,73 @@ operations! {
                 EventName::PolicyActivated,
                 EventName::PolicyRefused,
             ],
+            example: || json!({
+                "bundle": { "policies": { "reads.cedar": READS } }, "activatedBy": PERSON,
+            }),
         }
     PolicyGet = "controlPlane.policy.get", policy::GetInput => policy::GetOutput,
         query(Grant::PolicyRead) {
+            route: Some("/v1/policies/{hash}"),
             section: Section::Ours,
             errors: &[Code::PolicyNotFound, Code::PositionNotReached],
+            example: || json!({}),
         }
     PolicyList = "controlPlane.policy.list", policy::ListInput => policy::ListOutput,
         query(Grant::PolicyRead) {
+            route: Some("/v1/policies"),
             section: Section::Ours,
             errors: &[Code::PositionNotReached],
+            example: || json!({ "limit": 20 }),
         }
     PolicySimulate = "controlPlane.policy.simulate",
         policy::SimulateInput => policy::SimulateOutput,
         query(Grant::PolicyRead) {
             section: Section::Ours,
             errors: &[Code::PolicyRefused, Code::ExecutionNotFound, Code::PositionNotReached],
+            example: || json!({
+                "bundle": { "policies": { "reads.cedar": READS } }, "limit": 20,
+            }),
         }
     NoticeSet = "controlPlane.notice.set", notice::SetInput => notice::SetOutput,
         command(Grant::NoticeSet) {
             section: Section::Ours,
             emits: &[EventName::NoticesSet, EventName::NoticesReported],
+            example: || json!({
+                "rules": [{ "on": ["approval.waits", "approval.expires"], "to": ["approvers"] }],
+            }),
         }
     NoticeTest = "controlPlane.notice.test", notice::TestInput => notice::TestOutput,
         command(Grant::NoticeSet) {
             section: Section::Ours,
             errors: &[Code::OutcomePending],
             emits: &[EventName::NoticeTestRequested, EventName::NoticesReported],
+            example: || json!({ "destination": "approvers" }),
         }
     NoticeList = "controlPlane.notice.list", notice::ListInput => notice::ListOutput,
         query(Grant::NoticeRead) {
             section: Section::Ours,
+            example: || json!({}),
         }
     HoldPlace = "controlPlane.hold.place", hold::PlaceInput => hold::PlaceOutput,
         command(Grant::HoldSet) {
             section: Section::Ours,
             errors: &[Code::SkillNotFound],
             emits: &[EventName::HoldPlaced],
+            example: || json!({
+                "scope": HELD, "reason": "it asks for everything twice",
+            }),
         }
     HoldLift = "controlPlane.hold.lift", hold::LiftInput => hold::LiftOutput,
         command(Grant::HoldSet) {
             section: Section::Ours,
             errors: &[Code::HoldNotFound],
             emits: &[EventName::HoldLifted],
+            example: || json!({ "scope": HELD, "perSecond": 10 }),
         }
     HoldList = "controlPlane.hold.list", hold::ListInput => hold::ListOutput,
         query(Grant::ExecutionRead) {
             section: Section::Ours,
+            example: || json!({}),
         }
     ScheduleCreate = "controlPlane.schedule.create",
         schedule::CreateInput => schedule::CreateOutput,
@@ -519,6 +676,7 @@ operations! {
                 Code::PlanRejected,
             ],
             emits: &[EventName::ScheduleCreated],
+            example: examples::schedule,
         }
     ScheduleDisable = "controlPlane.schedule.disable",
         schedule::DisableInput => schedule::DisableOutput,
@@ -526,6 +684,9 @@ operations! {
             section: Section::Ours,
             errors: &[Code::ScheduleNotFound],
             emits: &[EventName::ScheduleDisabled],
+            example: || json!({
+                "scheduleId": "nightly-hello", "reason": "nobody is there at night",
+            }),
         }
     ScheduleList = "controlPlane.schedule.list", schedule::ListInput => schedule::ListOutput,
         query(Grant::ScheduleList) {
@@ -536,17 +697,22 @@ operations! {
             }],
             output_pii: &["items/*/text"],
             errors: &[Code::PositionNotReached],
+            example: || json!({ "includeDisabled": true, "limit": 20 }),
         }
     EvidenceCheckpoint = "controlPlane.evidence.checkpoint",
         evidence::CheckpointInput => evidence::CheckpointOutput,
         query(Grant::TraceRead) {
+            route: Some("/v1/checkpoint"),
             section: Section::Ours,
             errors: &[Code::NotSigned, Code::PositionNotReached],
+            example: || json!({}),
         }
     EvidenceGet = "controlPlane.evidence.get", evidence::GetInput => evidence::GetOutput,
         query(Grant::EvidenceRead) {
+            route: Some("/v1/executions/{executionId}/evidence"),
             section: Section::Ours,
             output_pii: &["entries/*/payload"],
             errors: &[Code::ExecutionNotFound, Code::NotSigned, Code::PositionNotReached],
+            example: || json!({ "executionId": EXECUTION }),
         }
 }
