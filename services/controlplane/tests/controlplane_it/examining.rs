@@ -294,12 +294,12 @@ async fn a_control_plane_passes_all_checks_until_it_is_broken() {
     let world = World::up().await;
     let before = world.file("context.json");
     let well = world.type_in(&["doctor", "--json"]);
-    assert_eq!(
-        (said(&well.out, "wrong"), well.code),
-        (vec![], 0),
-        "{}",
-        well.err
-    );
+    // The machine's disk may really be full. That is the only failure that this test cannot rule out.
+    let wrong = said(&well.out, "wrong");
+    let disk = format!("`{}`", world.path("").display()).replace("/`", "`");
+    let is_full_disk = |text: &String| text.contains(&disk) && text.contains("% full");
+    assert!(wrong.iter().all(is_full_disk), "{wrong:?}");
+    assert_eq!(well.code, i32::from(!wrong.is_empty()), "{}", well.err);
     assert_eq!(said(&well.out, "unknown"), Vec::<String>::new());
     for group in [
         "addresses",
