@@ -11,143 +11,38 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
     process::Command,
 };
 
 use serde_json::Value;
 
-/// The crates that each crate may depend on. Tests may also use the test kit.
-const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
-    ("contracts", &[]),
-    ("domain", &["contracts"]),
-    ("policy", &["contracts", "domain", "skills"]),
-    ("skills", &["contracts", "domain"]),
-    ("journal", &["contracts"]),
-    ("worker", &["contracts"]),
-    ("testkit", &["contracts"]),
-    ("outbound", &[]),
-    ("telemetry", &["contracts", "domain", "journal", "outbound"]),
-    ("host", &["contracts", "domain", "journal", "telemetry"]),
-    ("replay", REPLAYED),
-    ("edge", LIBRARIES),
-    ("intake", SHARED),
-    ("planner", SHARED),
-    ("verifier", SHARED),
-    ("executor", SHARED),
-    ("console", &[]),
-    (
+/// A crate may depend only on crates in earlier layers. In particular, no service depends on another.
+const LAYERS: &[&[&str]] = &[
+    &["contracts", "outbound", "console"],
+    &["compiler", "apidocs", "journal", "worker", "testkit"],
+    &["domain"],
+    &["skills", "telemetry"],
+    &["policy", "host"],
+    &["replay", "auth"],
+    &["edge"],
+    &[
+        "intake",
+        "planner",
+        "verifier",
+        "executor",
         "projector",
-        &[
-            "contracts",
-            "domain",
-            "policy",
-            "skills",
-            "journal",
-            "telemetry",
-            "host",
-            "edge",
-            "console",
-        ],
-    ),
-    ("notifier", SHARED),
-    ("bench", &["contracts", "journal", "host", "worker"]),
-    (
+        "notifier",
         "bridge",
-        &["contracts", "domain", "edge", "outbound", "worker"],
-    ),
-    ("controlplane", COMMAND),
-    ("simulation", EVERYTHING),
-    ("fuzz", PARSERS),
-];
-
-/// The crates that `fuzz` tests because they parse external input. No crate depends on `fuzz`.
-const PARSERS: &[&str] = &[
-    "contracts",
-    "domain",
-    "policy",
-    "skills",
-    "journal",
-    "telemetry",
-    "host",
-    "edge",
-    "worker",
-    "intake",
-    "projector",
-];
-
-/// The crates that `simulation` runs. No crate depends on the simulation.
-const EVERYTHING: &[&str] = &[
-    "contracts",
-    "domain",
-    "policy",
-    "skills",
-    "journal",
-    "telemetry",
-    "host",
-    "edge",
-    "intake",
-    "planner",
-    "verifier",
-    "executor",
-    "projector",
-    "replay",
-];
-
-/// The dependencies of `controlplane`, which contains all services. It can be built without `bench`.
-const COMMAND: &[&str] = &[
-    "contracts",
-    "domain",
-    "policy",
-    "skills",
-    "journal",
-    "outbound",
-    "host",
-    "replay",
-    "edge",
-    "telemetry",
-    "worker",
-    "bench",
-    "bridge",
-    "intake",
-    "planner",
-    "verifier",
-    "executor",
-    "projector",
-    "notifier",
-];
-
-/// The crates that contain the logic that `replay` re-evaluates and the log that it reads.
-const REPLAYED: &[&str] = &[
-    "contracts",
-    "domain",
-    "policy",
-    "journal",
-    "telemetry",
-    "host",
-];
-
-const SHARED: &[&str] = &[
-    "contracts",
-    "domain",
-    "policy",
-    "skills",
-    "journal",
-    "outbound",
-    "telemetry",
-    "host",
-    "edge",
-];
-
-/// The crates that `edge` may depend on.
-const LIBRARIES: &[&str] = &[
-    "contracts",
-    "domain",
-    "policy",
-    "skills",
-    "journal",
-    "outbound",
-    "telemetry",
-    "host",
+    ],
+    &["client"],
+    &["terminal"],
+    &["audit", "mcp"],
+    &["ops"],
+    &["local"],
+    &["bench"],
+    &["controlplane", "simulation", "fuzz"],
 ];
 
 /// The only crates that may use the NATS client. `bench` uses it directly to generate baseline traffic.
@@ -186,20 +81,47 @@ fn crates() -> BTreeMap<String, BTreeSet<String>> {
 #[test]
 fn dependencies_point_one_way() {
     let crates = crates();
-    let allowed: BTreeMap<&str, &[&str]> = MAY_DEPEND_ON.iter().copied().collect();
+    let layer = |name: &str| {
+        let layer = LAYERS.iter().position(|layer| layer.contains(&name));
+        layer.unwrap_or_else(|| panic!("`{name}` is missing from LAYERS"))
+    };
     for (name, dependencies) in &crates {
-        let allowed = allowed
-            .get(name.as_str())
-            .unwrap_or_else(|| panic!("`{name}` has no entry in MAY_DEPEND_ON"));
-        for dependency in dependencies
-            .iter()
-            .filter(|name| crates.contains_key(*name))
-        {
+        for dependency in dependencies.iter().filter(|it| crates.contains_key(*it)) {
             assert!(
-                allowed.contains(&dependency.as_str()),
+                layer(dependency) < layer(name),
                 "`{name}` may not depend on `{dependency}`"
             );
         }
+    }
+}
+
+#[test]
+fn no_command_imports_another() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../services/controlplane/src");
+    let commands = root.join("commands");
+    let mut paths = vec![
+        commands.clone(),
+        root.join("output"),
+        root.join("arguments.rs"),
+    ];
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(
+                fs::read_dir(path)
+                    .unwrap()
+                    .map(|entry| entry.unwrap().path()),
+            );
+            continue;
+        }
+        let text = fs::read_to_string(&path).unwrap();
+        let inside = path.strip_prefix(&commands).ok();
+        let command = inside.and_then(|it| Path::new(it.iter().next()?).file_stem()?.to_str());
+        let own = format!("commands::{}::", command.unwrap_or("*"));
+        let is_top = path.parent() == Some(&commands);
+        let leaves = text.replace(&own, "").contains("commands::")
+            || text.contains("super::super")
+            || (is_top && text.contains("\nuse super::"));
+        assert!(!leaves, "{} imports another command", path.display());
     }
 }
 
@@ -217,7 +139,14 @@ fn only_the_journal_worker_testkit_and_bench_crates_use_the_nats_client() {
 #[test]
 fn the_core_crates_perform_no_io() {
     let crates = crates();
-    for name in ["contracts", "domain", "policy", "skills"] {
+    for name in [
+        "contracts",
+        "compiler",
+        "apidocs",
+        "domain",
+        "policy",
+        "skills",
+    ] {
         for forbidden in ["tokio", "journal", "sqlx", "axum", "reqwest", "tracing"] {
             assert!(
                 !crates[name].contains(forbidden),
