@@ -51,6 +51,9 @@ pub struct Args {
     /// `--data` is set
     #[arg(long)]
     once: bool,
+    /// Run every example intent instead of only the refund; implied by `--json` and `--demo-dir`
+    #[arg(long)]
+    all: bool,
     /// Data directory [default: .control-plane]
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
@@ -95,7 +98,12 @@ pub async fn run(args: Args, global: &Global) -> Result<(), Failure> {
     } else {
         let files = directory.demo();
         carried::lay_out(&files).with_context(|| format!("cannot write `{}`", files.display()))?;
-        Script::read(&files)?
+        let mut script = Script::read(&files)?;
+        if !args.all && !screen.is_json() {
+            let first = script.intents.into_iter().find(script::Scene::is_approved);
+            script.intents = first.into_iter().collect();
+        }
+        script
     };
     let up_args = up_args(&args, &script, &data);
     let mut children = Children::new(screen, stop.hurry());
@@ -199,7 +207,10 @@ impl<'a> Stage<'a> {
         let mut missed = Vec::new();
         let number = self.script.intents.len();
         for (index, scene) in self.script.intents.iter().enumerate() {
-            let heading = format!("{} of {number}: {}", index + 1, scene.title);
+            let heading = match number {
+                1 => format!("Example: {}", scene.title),
+                _ => format!("{} of {number}: {}", index + 1, scene.title),
+            };
             self.screen
                 .line(&format!("\n{}", self.screen.bold(&heading)));
             let told = story::tell(self.script, scene, &self.cast, self.screen).await?;
@@ -228,10 +239,7 @@ impl<'a> Stage<'a> {
 
     /// Submits an intent that requires approval, for the user to decide on.
     async fn one_more(&self) -> Result<Option<ExecutionId>, Failure> {
-        let waits = self.script.intents.iter().find(|scene| {
-            let vote = scene.votes.first();
-            vote.is_some_and(|vote| vote.vote == script::Choice::Approve)
-        });
+        let waits = self.script.intents.iter().find(|scene| scene.is_approved());
         let Some(scene) = waits else { return Ok(None) };
         let execution = story::submit(self.script, scene, &self.cast).await?;
         let waits = story::is_blocked(&self.cast, execution).await?;

@@ -17,7 +17,7 @@ async fn demo_once_finishes_as_expected_and_leaves_no_processes() {
     fs::copy(binary("controlplane"), &alone).unwrap();
     let mut command = Command::new(&alone);
     command
-        .args(["demo", "--once", "--data", "data"])
+        .args(["demo", "--once", "--all", "--data", "data"])
         .current_dir(directory.path())
         .env("CONTROL_PLANE_NATS_SERVER", server_binary());
     let log = directory.path().join("demo.log");
@@ -32,11 +32,11 @@ async fn demo_once_finishes_as_expected_and_leaves_no_processes() {
         "plan       2 steps",
         "approved   by approver: “the photo shows the broken switch”",
         "rejected   by approver",
-        "judged     `refund` re-evaluated with its actual inputs: assist, risk medium",
+        "verdict    `refund` re-evaluated with its actual inputs: assist, risk medium",
         "instruction",
         "STEP_ID_DUPLICATE",
         "skipped    `insure`: its condition is false",
-        "undone     `reserve-0`",
+        "reversed   `reserve-0`",
         "0 differences",
     ] {
         assert!(told.contains(part), "`{part}` is not in\n{told}");
@@ -75,4 +75,21 @@ async fn the_demo_keeps_running_with_a_refund_pending_approval() {
     demo.interrupt();
     assert!(demo.wait(STOP_WITHIN).await.success());
     assert_eq!(processes_of(directory.path()), []);
+}
+
+#[test]
+fn by_default_it_runs_only_the_refund() {
+    let answer = type_in(&["demo", "--once"]);
+    assert_eq!(answer.code, 0, "{}{}", answer.out, answer.err);
+    assert_eq!(
+        answer.out.matches("\n  execution ").count(),
+        1,
+        "{}",
+        answer.out
+    );
+    assert!(
+        answer.out.contains("approved   by approver"),
+        "{}",
+        answer.out
+    );
 }

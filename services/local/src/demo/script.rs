@@ -71,6 +71,14 @@ pub enum Choice {
     Reject,
 }
 
+impl Scene {
+    /// Returns whether the scene waits for an approver who approves it.
+    pub fn is_approved(&self) -> bool {
+        let vote = self.votes.first();
+        vote.is_some_and(|vote| vote.vote == Choice::Approve)
+    }
+}
+
 impl Script {
     pub fn read(directory: &Path) -> Result<Self, Failure> {
         let mut script: Self = parsed(&directory.join("demo.json"))?;

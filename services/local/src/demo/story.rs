@@ -107,9 +107,21 @@ fn say(screen: Screen, topic: &str, text: &str) {
     if screen.is_json() {
         screen.note(topic, text);
     } else {
+        // The topics are part of the JSON output, so only their labels differ.
+        let label = match topic {
+            "asked" => "request",
+            "refused" => "rejected",
+            "judged" => "verdict",
+            "waits" => "waiting",
+            "runs" => "started",
+            "did" => "completed",
+            "undone" => "reversed",
+            "end" => "status",
+            other => other,
+        };
         screen.line(&format!(
             "  {} {text}",
-            screen.bold(&format!("{topic:<10}"))
+            screen.bold(&format!("{label:<10}"))
         ));
     }
 }
