@@ -128,7 +128,7 @@ def released(command: Path, folder: Path, env: dict[str, str]) -> None:
     with subprocess.Popen(up, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
         assert process.stdout
         said = ""
-        while "Ctrl-C stops it." not in said:
+        while "Press Ctrl-C to stop." not in said:
             line = process.stdout.readline()
             if not line:
                 raise Failed(f"the data of the first release cannot be opened:\n{said}")

@@ -72,7 +72,7 @@ class Check:
         with ThreadPoolExecutor() as pool:
             # `map` hands on what goes wrong in any of them.
             list(pool.map(lambda install: install(), [self.install_python, self.install_typescript]))
-        self.processes.until(up, log, "Ctrl-C stops it.")
+        self.processes.until(up, log, "Press Ctrl-C to stop.")
         context = json.loads((self.root / ".control-plane" / "context.json").read_text())
         self.run([self.controlplane, "skill", "sign", DESK, "--out", self.root / "desk.json"])
         self.run([self.controlplane, "skill", "install", self.root / "desk.json"])

@@ -156,7 +156,7 @@ class Check:
         command = ["controlplane", "up", "--listen", "127.0.0.1:0"]
         up = self.processes.start(command, log, cwd=self.root, env=self.env)
         self.install()
-        self.processes.until(up, log, "Ctrl-C stops it.")
+        self.processes.until(up, log, "Press Ctrl-C to stop.")
         self.context = json.loads((self.root / ".control-plane" / "context.json").read_text())
         self.submitter = self.context["identities"]["submitter"]
         broker = self.submitter["broker"]

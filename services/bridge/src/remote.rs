@@ -81,7 +81,7 @@ impl Server {
         let url = Url::parse(text).ok();
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https") && url.has_host());
         let url = url.ok_or_else(|| Unusable::Url(text.to_owned()))?;
-        let what = "the bridge's certificates remain";
+        let what = "the bridge's certificates";
         let client = match Watched::load(what, options.tls.paths(), || options.client(&url)) {
             Ok(client) => client,
             // The rest of the URL may contain a secret.

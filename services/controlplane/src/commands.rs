@@ -45,7 +45,7 @@ use terminal::{
 #[derive(Debug, Parser)]
 #[command(
     name = "controlplane",
-    version,
+    version = apidocs::build::describe(),
     disable_help_subcommand = true,
     after_help = EXIT_CODES
 )]
@@ -60,7 +60,7 @@ pub struct CommandLine {
 enum Command {
     /// Run a complete control plane on this machine until Ctrl-C
     Up(local::up::Args),
-    /// Run a demo with a control plane, a worker and six example intents
+    /// Run a demo: a control plane, a worker, and a refund that requires approval
     Demo(demo::Args),
     /// Benchmark executions on this machine
     Bench(Box<bench::Args>),

@@ -9,6 +9,7 @@ use controlplane::commands::{CommandLine, service};
 // (`up::child`), so that thread must live as long as the process.
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
+    apidocs::build::set_commit(env!("BUILT_COMMIT"));
     match service::called() {
         Some(service) => service::run(service).await,
         None => controlplane::commands::run(CommandLine::parse()).await,

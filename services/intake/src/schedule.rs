@@ -23,7 +23,7 @@ use contracts::{
         REASON_CHARS_MAX, SCHEDULES_MAX,
     },
     subject::AggregateId,
-    wording::slips,
+    wording::edit_distance,
 };
 use domain::schedule::{
     self, Schedule, run,
@@ -97,8 +97,8 @@ async fn misspelt(call: &Call<'_>, id: &ScheduleId) -> Option<Problem> {
     let catalogue = call.intake.host.catalogue.confirmed_since(call.received);
     let catalogue = catalogue.await.ok()?;
     let schedules = catalogue.schedules(&call.principal.workspace);
-    let near = schedules.map(|other| (slips(id.as_str(), other.as_str()), other));
-    let (_, nearest) = near.min().filter(|(slips, _)| *slips <= SLIPS_MAX)?;
+    let near = schedules.map(|other| (edit_distance(id.as_str(), other.as_str()), other));
+    let (_, nearest) = near.min().filter(|(distance, _)| *distance <= SLIPS_MAX)?;
     let detail = format!("schedule `{id}` not found: did you mean `{nearest}`?");
     Some(Problem::new(Code::ScheduleNotFound, detail))
 }

@@ -46,7 +46,7 @@ pub enum SendError {
     Mail(#[source] Source),
     /// The other recipients have received the message.
     #[error(
-        "the mail server rejected {failed} of {total} recipients: see the notifier's log for the list"
+        "the mail server did not accept {failed} of {total} recipients: see the notifier's log for the list"
     )]
     Recipients {
         failed: usize,

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 pub fn document() -> Value {
     json!({
         "version": VERSION,
+        "build": { "version": crate::build::VERSION, "commit": crate::build::commit() },
         "capabilities": CAPABILITIES.iter().map(capability).collect::<Vec<_>>(),
         "operations": OperationName::ALL.map(operation).to_vec(),
         "notServed": NOT_SERVED.iter().map(|row| json!({

@@ -1,6 +1,8 @@
 //! Helpers for user-facing text: pluralization, money formatting, typo detection, and escaping of invisible
 //! characters.
 
+pub use strsim::levenshtein as edit_distance;
+
 use crate::facts::Amount;
 
 /// Formats a number with a singular or plural noun: `1 execution`, `2 policies`.
@@ -73,25 +75,6 @@ pub fn without_quoted(reason: &str) -> String {
         }
     }
     kept + rest
-}
-
-/// Returns the edit distance between two strings: the number of substitutions, deletions and insertions needed.
-pub fn slips(one: &str, other: &str) -> usize {
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (at, a) in one.bytes().enumerate() {
-        let mut diagonal = at;
-        let mut left = at + 1;
-        for (above, b) in row.iter_mut().skip(1).zip(other.bytes()) {
-            let changed = diagonal + usize::from(a != b);
-            diagonal = *above;
-            left = changed.min(diagonal + 1).min(left + 1);
-            *above = left;
-        }
-        if let Some(first) = row.first_mut() {
-            *first = at + 1;
-        }
-    }
-    row.last().copied().unwrap_or_default()
 }
 
 fn is_hidden(c: char) -> bool {

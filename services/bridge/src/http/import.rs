@@ -25,7 +25,7 @@ use contracts::{
     ids::ActionName,
     manifest::{ActionDefinition, DeclaredRisk, Effect},
     plan::RetryPolicy,
-    wording::slips,
+    wording::edit_distance,
 };
 
 use self::{
@@ -179,7 +179,7 @@ fn select<'a, 'b>(
         return Ok(selected);
     };
     let mut known: Vec<_> = operations.iter().map(|it| &it.id).collect();
-    known.sort_by_cached_key(|id| slips(&shortened(id), &shortened(name)));
+    known.sort_by_cached_key(|id| edit_distance(&shortened(id), &shortened(name)));
     let known: Vec<String> = known
         .iter()
         .take(LISTED_MAX)

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use client::api::Api;
-use contracts::{bundle::Bundle, operations::action::ActionSummary, wording::slips};
+use contracts::{bundle::Bundle, operations::action::ActionSummary, wording::edit_distance};
 use domain::skill::part_number;
 use host::clock::{Ambient as _, System};
 use mcp::catalogue;
@@ -89,8 +89,8 @@ async fn unmatched(api: &Api, bundle: &Bundle) -> Vec<String> {
         let action = name.split_once('/').map(|(_, action)| action);
         let similar = installed
             .iter()
-            .filter(|it| Some(it.action.as_str()) == action || slips(&it.uses, name) <= 2);
-        let similar = similar.min_by_key(|it| slips(&it.uses, name));
+            .filter(|it| Some(it.action.as_str()) == action || edit_distance(&it.uses, name) <= 2);
+        let similar = similar.min_by_key(|it| edit_distance(&it.uses, name));
         let hint = similar.map_or_else(String::new, |it| format!(": did you mean `{}`?", it.uses));
         format!("{rule} refers to `{name}`, which is not installed{hint}")
     };

@@ -1,34 +1,114 @@
-//! The output of `--help` and `completion`. The help text is committed; set `UPDATE_EXPECT=1` to regenerate it.
+//! The generated pages of the manual, shell completion and `--version`. `UPDATE_EXPECT=1` rewrites the pages.
 
 use std::fmt::Write as _;
 
+use contracts::{event::Service, problem::Code};
+use edge::config::settings;
 use expect_test::expect_file;
 
 use crate::world::type_in;
 
 #[test]
 fn help_matches_the_committed_text() {
-    let mut text = String::new();
+    let mut text = page(
+        "CLI",
+        "This page contains the `--help` output of every command. Add `--json` to a command for output that scripts can\n\
+         rely on; the text for people may change between releases.",
+    );
     let mut pages: Vec<Vec<String>> = vec![vec![]];
-    while let Some(page) = pages.pop() {
-        let mut words: Vec<&str> = page.iter().map(String::as_str).collect();
+    while let Some(path) = pages.pop() {
+        let mut words: Vec<&str> = path.iter().map(String::as_str).collect();
         words.push("--help");
         let answer = type_in(&words);
         assert_eq!(answer.code, 0, "{words:?}");
         let words = words.join(" ");
-        writeln!(text, "$ controlplane {words}\n{}", answer.out).unwrap();
+        let level = if path.len() < 2 { "##" } else { "###" };
+        let title = format!("controlplane {}", path.join(" "));
+        // The common options are listed once, under the first heading.
+        let help = if path.is_empty() {
+            answer.out.clone()
+        } else {
+            without_common_options(&answer.out)
+        };
+        writeln!(
+            text,
+            "\n{level} {}\n\n```text\n{}\n```",
+            title.trim_end(),
+            help.trim_end()
+        )
+        .unwrap();
         // The subcommands of `service` print the help of the services' own binaries.
         if words == "service --help" {
             continue;
         }
         let mut below: Vec<Vec<String>> = subcommands(&answer.out)
             .into_iter()
-            .map(|name| page.iter().cloned().chain([name]).collect())
+            .map(|name| path.iter().cloned().chain([name]).collect())
             .collect();
         below.reverse();
         pages.extend(below);
     }
-    expect_file!["./help.txt"].assert_eq(&text);
+    expect_file!["../../../../shared/docs/reference/cli.md"].assert_eq(&text);
+}
+
+#[test]
+fn the_error_reference_lists_every_code() {
+    let mut text = page(
+        "Errors",
+        "The API returns errors as [problem details](api.md). Match on `code`, which is stable; titles and details may\n\
+         change between releases.",
+    );
+    text.push_str("\n| Code | HTTP status | Meaning | Remedy |\n| --- | --- | --- | --- |\n");
+    for code in Code::ALL {
+        let (status, title, advice) = (code.http(), cell(code.title()), cell(code.advice()));
+        writeln!(text, "| `{code}` | {status} | {title} | {advice} |").unwrap();
+    }
+    expect_file!["../../../../shared/docs/reference/errors.md"].assert_eq(&text);
+}
+
+#[test]
+fn the_settings_reference_lists_every_variable() {
+    let mut text = page(
+        "Settings",
+        "The services are configured with environment variables. Defaults are in brackets. `controlplane up` sets these\n\
+         variables itself; for its options, see the [CLI reference](cli.md#controlplane-up).",
+    );
+    text.push_str("\n| Variable | Services | Description |\n| --- | --- | --- |\n");
+    for setting in settings::ALL {
+        let readers = Service::ALL.into_iter().filter(|it| setting.is_of(*it));
+        let readers: Vec<&str> = readers.map(Service::as_str).collect();
+        let readers = if readers.len() == Service::ALL.len() {
+            "all".to_owned()
+        } else {
+            readers.join(", ")
+        };
+        writeln!(
+            text,
+            "| `{}` | {readers} | {} |",
+            setting.name,
+            cell(setting.text)
+        )
+        .unwrap();
+    }
+    expect_file!["../../../../shared/docs/reference/settings.md"].assert_eq(&text);
+}
+
+#[test]
+fn the_version_and_the_capabilities_report_the_same_build() {
+    let document = type_in(&["contracts", "capabilities"]).out;
+    let document: serde_json::Value = serde_json::from_str(&document).unwrap();
+    let version = env!("CARGO_PKG_VERSION");
+    assert_eq!(document["build"]["version"], version);
+    // The commit is empty if the source is not a Git checkout.
+    let commit = Some(env!("BUILT_COMMIT")).filter(|commit| !commit.is_empty());
+    assert_eq!(document["build"]["commit"].as_str(), commit);
+    let suffix = commit
+        .map(|commit| format!(" ({commit})"))
+        .unwrap_or_default();
+    assert_eq!(
+        type_in(&["--version"]).out,
+        format!("controlplane {version}{suffix}\n")
+    );
 }
 
 #[test]
@@ -46,4 +126,26 @@ fn subcommands(help: &str) -> Vec<String> {
     rows.filter_map(|row| row.split_whitespace().next())
         .map(str::to_owned)
         .collect()
+}
+
+fn page(title: &str, introduction: &str) -> String {
+    format!("# {title}\n\n<!-- Generated by `just generate`. Do not edit. -->\n\n{introduction}\n")
+}
+
+/// Formats text as a sentence in a Markdown table.
+fn cell(text: &str) -> String {
+    let mut text = text.replace('|', "\\|");
+    text.get_mut(..1).map(str::make_ascii_uppercase);
+    text
+}
+
+fn without_common_options(help: &str) -> String {
+    let mut is_common = false;
+    let lines = help.lines().filter(|line| {
+        if !line.is_empty() && !line.starts_with(' ') {
+            is_common = *line == "Common options:";
+        }
+        !is_common
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }

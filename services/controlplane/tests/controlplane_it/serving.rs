@@ -31,11 +31,16 @@ fn answer(program: &str, before: &[&str], words: &[&str]) -> (Option<i32>, Strin
 fn a_service_subcommand_behaves_like_the_standalone_binary() {
     for service in Service::ALL {
         let name = service.as_str();
-        for words in [&["--help"][..], &["-V"], &["--port", "8080"], &["now"]] {
+        for words in [&["--help"][..], &["--port", "8080"], &["now"]] {
             let alone = answer(name, &[], words);
             let within = answer("controlplane", &["service", name], words);
             assert_eq!(within, alone, "{name} {words:?}");
         }
+        let (_, alone, _) = answer(name, &[], &["-V"]);
+        assert_eq!(alone, format!("{name} {}\n", env!("CARGO_PKG_VERSION")));
+        let (_, within, _) = answer("controlplane", &["service", name], &["-V"]);
+        let (_, command, _) = answer("controlplane", &[], &["-V"]);
+        assert_eq!(within, command.replace("controlplane", name));
         let (alone, _, _) = answer(name, &[], &[]);
         let (within, _, said) = answer("controlplane", &["service", name], &[]);
         assert_eq!((alone, within), (Some(1), Some(1)), "{said}");

@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, fmt, path::Path, str::FromStr};
 
 use contracts::{
     registry::{Grant, OperationName, Role},
-    wording::slips,
+    wording::edit_distance,
 };
 
 /// The maximum length of a custom grant name.
@@ -113,7 +113,7 @@ pub fn nearest(text: &str) -> Option<&'static str> {
     let text = text.to_ascii_lowercase();
     let grants = Grant::ALL.map(Grant::as_str);
     let names = grants.into_iter().chain(Role::ALL.map(Role::as_str));
-    let near = names.map(|name| (slips(&text, name), name));
-    let (slips, name) = near.min()?;
-    (slips <= SLIPS_MAX).then_some(name)
+    let near = names.map(|name| (edit_distance(&text, name), name));
+    let (distance, name) = near.min()?;
+    (distance <= SLIPS_MAX).then_some(name)
 }

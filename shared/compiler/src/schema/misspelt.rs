@@ -1,7 +1,7 @@
 //! Finds misspelled fields in a new or edited value. An open schema accepts them, and the tool then ignores them:
 //! `dryrun` instead of `dryRun` turns a preview into a real change.
 
-use contracts::wording::slips;
+use contracts::wording::edit_distance;
 use serde_json::{Map, Value};
 
 use super::join;
@@ -95,7 +95,7 @@ fn expanded<'a>(root: &'a Value, mut schemas: Vec<&'a Value>) -> Vec<&'a Value> 
 fn is_similar(one: &str, other: &str) -> bool {
     let allowed = (one.len() / 3).min(2);
     one.len().max(other.len()) <= NAME_BYTES_MAX
-        && slips(&one.to_lowercase(), &other.to_lowercase()) <= allowed
+        && edit_distance(&one.to_lowercase(), &other.to_lowercase()) <= allowed
 }
 
 #[cfg(test)]

@@ -380,7 +380,7 @@ impl Resolution {
         match self {
             Self::Done => "was done",
             Self::NotDone => "was not done",
-            Self::Retry => "is to be done again",
+            Self::Retry => "should be repeated",
         }
     }
 }

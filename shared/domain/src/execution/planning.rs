@@ -76,6 +76,7 @@ fn received(known: &Known, catalogue: &Catalogue, now: Timestamp) -> Vec<Event> 
     ) {
         Ok(Some(source)) => vec![compiled(known, source, catalogue, true, now)],
         Ok(None) => vec![request_draft(known, 1, now)],
+        // INVARIANT: the digest covers the messages of these findings, so rewording them would break replay.
         Err(findings) => {
             let refused = Refused {
                 facts_digest: contracts::facts::facts_digest(&findings),

@@ -15,7 +15,7 @@ use contracts::{
     events::intake::ScheduleCreated,
     schedule::{CRON_CHARS_MAX, TIME_ZONE_CHARS_MAX},
     time::Timestamp,
-    wording::{plain, slips},
+    wording::{edit_distance, plain},
 };
 use croner::{
     Cron,
@@ -118,14 +118,14 @@ fn nearest(given: &str) -> Option<String> {
         if place(&name).is_some_and(|place| place == wanted) {
             0
         } else {
-            slips(&given, &name)
+            edit_distance(&given, &name)
         }
     };
     let zones = ZONES.available().map(|name| name.to_string());
     let near = zones.map(|name| (distance(&name), name));
-    let (slips, name) = near.min()?;
+    let (distance, name) = near.min()?;
     // Scale the threshold, because a short string is close to every short name.
-    (slips <= SLIPS_MAX.min(given.len() / 3)).then_some(name)
+    (distance <= SLIPS_MAX.min(given.len() / 3)).then_some(name)
 }
 
 /// The reason why this release cannot compute the times of a stored schedule.

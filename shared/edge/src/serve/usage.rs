@@ -16,7 +16,7 @@ pub fn answer(service: Service, arguments: impl IntoIterator<Item = String>) -> 
     let first = arguments.into_iter().next()?;
     Some(match first.as_str() {
         "--help" | "-h" | "help" => shown(&help(service)),
-        "--version" | "-V" => shown(&format!("{service} {}\n", env!("CARGO_PKG_VERSION"))),
+        "--version" | "-V" => shown(&format!("{service} {}\n", apidocs::build::describe())),
         _ => {
             let text = format!(
                 "error: unexpected argument `{first}`: `{service}` takes no arguments\n\nIt is configured \

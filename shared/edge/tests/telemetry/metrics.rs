@@ -194,7 +194,11 @@ fn series_are_exposed_before_their_first_event() {
         "control_plane_events_total{service=\"executor\",event=\"execution.failed\"} 0",
         "control_plane_append_seconds_count{service=\"executor\",outcome=\"unknown\"} 0",
         "control_plane_spans_dropped_total{service=\"executor\",reason=\"queue_full\"} 0",
-        "control_plane_build_info{service=\"executor\",version=\"0.1.0\"} 1",
+        concat!(
+            "control_plane_build_info{service=\"executor\",version=\"",
+            env!("CARGO_PKG_VERSION"),
+            "\"} 1"
+        ),
         "control_plane_ready{service=\"executor\"} 1",
         "process_start_time_seconds{service=\"executor\"} 1700000000.0",
     ] {

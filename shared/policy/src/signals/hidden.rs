@@ -10,6 +10,8 @@
 //! * bidirectional overrides, which reverse the order of letters
 //! * terminal control characters that move the cursor
 //! * a homoglyph from another script in a Latin word
+//!
+//! INVARIANT: the descriptions are stored in the facts of a verdict, so rewording them would break replay.
 
 use unicode_security::{MixedScript, skeleton};
 

@@ -62,7 +62,7 @@ pub enum InvalidPublicKey {
     )]
     Private,
     #[error(
-        "the PEM document contains a `{0}`: export the key as SPKI, which starts with `-----BEGIN PUBLIC KEY-----`"
+        "the PEM document has the label `{0}`: export the key as SPKI, which starts with `-----BEGIN PUBLIC KEY-----`"
     )]
     Label(String),
     #[error("unsupported key algorithm {0}: use Ed25519 or RSA")]
